@@ -22,16 +22,20 @@ import (
 
 // Prepared returns the prepared transaction of a domain and its marker, or nil.
 func Prepared(s *registry.State, domain ident.Domain) (_ *registry.Transaction, marker ident.Name) {
-	d := s.Domains[domain]
-	if d == nil || s.OpenTransactions() == 0 {
+	if s.OpenTransactions() == 0 || s.Domains[domain] == nil {
 		return nil, ""
 	}
+	return findPrepared(s, s.Domains[domain])
+}
+
+// findPrepared is separate because its loop allocates, and every query calls Prepared.
+func findPrepared(s *registry.State, d *registry.Domain) (_ *registry.Transaction, marker ident.Name) {
 	for key := range d.Definitions.From(registry.Key{Kind: ident.KindTable, Name: ast.StagingPrefix}) {
 		if key.Kind != ident.KindTable || !strings.HasPrefix(string(key.Name), ast.StagingPrefix) {
 			break
 		}
 		t, known := s.Transaction(ast.MarkedTransaction(key.Name))
-		if known && t.Domain == domain && t.DomainCreated == d.Created && !t.State.Finished() {
+		if known && t.Domain == d.Name && t.DomainCreated == d.Created && !t.State.Finished() {
 			return t, key.Name
 		}
 	}

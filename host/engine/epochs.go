@@ -165,8 +165,10 @@ func (x *execution) followEpochs(ctx context.Context, node ident.Node) {
 
 // coordinating returns the execution of shard 0 in a run, or nil if this node has none.
 func (e *Engine) coordinating(r run) *execution {
-	for _, x := range e.executionsIn(r) {
-		if x.shard.Shard == 0 {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for _, shard := range e.reconcilersLocked(r.Domain) {
+		if x := shard.execution; x != nil && x.shard.Shard == 0 && runOf(x.built) == r && !x.ended() {
 			return x
 		}
 	}

@@ -4,7 +4,6 @@ package postgres
 
 import (
 	"cmp"
-	"encoding/binary"
 	"math"
 	"slices"
 	"strconv"
@@ -28,6 +27,7 @@ type prepared struct {
 	span       fault.Span
 	parameters []query.Column // with the OIDs in which the client sends them
 	columns    []query.Column
+	tableOIDs  []uint32 // of the columns
 	copy       *query.Copy
 	size       int // its part of conn.retainedBytes
 
@@ -61,6 +61,9 @@ func (c *conn) prepare(source string, span fault.Span, declared []query.Column) 
 	}
 	for i, parameter := range s.parameters {
 		s.parameters[i].OID = pgtypes.ColumnOID(parameter)
+	}
+	for _, column := range s.columns {
+		s.tableOIDs = append(s.tableOIDs, pgcatalog.TableOID(string(column.Origin.Table)))
 	}
 	s.decoders = make([][2]pgtypes.Decoder, len(s.parameters))
 	s.builders = make([]array.Builder, len(s.parameters))
@@ -119,7 +122,9 @@ func (s *prepared) decode(values [][]byte, formats formatCodes, style pgtypes.St
 	for i := range arguments {
 		parameter, format := &s.parameters[i], formats.at(i)
 		if parameter.OID == pgtypes.Int8OID && parameter.Type.Scalar == types.I64 {
-			arguments[i] = bigintArgument(values[i], format)
+			arguments[i] = integerArgument[int64](values[i], format, arrow.PrimitiveTypes.Int64)
+		} else if parameter.OID == pgtypes.Int4OID && parameter.Type.Scalar == types.I32 {
+			arguments[i] = integerArgument[int32](values[i], format, arrow.PrimitiveTypes.Int32)
 		}
 		if arguments[i] != nil {
 			continue
@@ -139,22 +144,26 @@ func (s *prepared) decode(values [][]byte, formats formatCodes, style pgtypes.St
 	return arguments, nil
 }
 
-// bigintArgument converts the usual key of a point read without a builder, which allocates for 32 values.
+// integerArgument converts the usual key of a point read without a builder, which allocates for 32 values.
 // It returns nil for anything but a plain number.
-func bigintArgument(data []byte, format pgtypes.Format) arrow.Array {
-	var value int64
-	err := strconv.ErrSyntax
-	switch {
+func integerArgument[T int32 | int64](data []byte, format pgtypes.Format, t arrow.DataType) arrow.Array {
+	var value T
+	switch size := t.(arrow.FixedWidthDataType).Bytes(); {
 	case format == pgtypes.Text:
-		value, err = strconv.ParseInt(string(data), 10, 64)
-	case len(data) == 8:
-		value, err = int64(binary.BigEndian.Uint64(data)), nil
-	}
-	if err != nil {
+		parsed, err := strconv.ParseInt(string(data), 10, 8*size)
+		if err != nil {
+			return nil
+		}
+		value = T(parsed)
+	case len(data) == size:
+		for _, b := range data {
+			value = value<<8 | T(b)
+		}
+	default:
 		return nil
 	}
-	buffers := []*memory.Buffer{nil, memory.NewBufferBytes(arrow.GetBytes([]int64{value}))}
-	return array.NewInt64Data(array.NewData(arrow.PrimitiveTypes.Int64, 1, buffers, nil, 0, 0))
+	buffers := []*memory.Buffer{nil, memory.NewBufferBytes(arrow.GetBytes([]T{value}))}
+	return array.MakeFromData(array.NewData(t, 1, buffers, nil, 0, 0))
 }
 
 // formatCodes has a format for each value, or one for all, or none for text.
@@ -190,7 +199,7 @@ func (c *conn) writeRowDescription(s *prepared, formats formatCodes) {
 	for i, column := range s.columns {
 		oid := pgtypes.ColumnOID(column)
 		c.out.string(column.Name)
-		c.out.uint32(pgcatalog.TableOID(string(column.Origin.Table)))
+		c.out.uint32(s.tableOIDs[i])
 		c.out.int16(column.Origin.Position)
 		c.out.uint32(oid)
 		c.out.int16(int(pgtypes.Size(oid)))

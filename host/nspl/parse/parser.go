@@ -19,6 +19,8 @@ type parser struct {
 	expected expectedSet
 	// touched is the expected set of the last consumed token if that token ends with the text: the word completion is to replace.
 	touched expectedSet
+	// peeked caches the token after peekedAt.
+	peekedAt, peeked lex.Token
 	// names is nil except for Names.
 	names *[]Name
 

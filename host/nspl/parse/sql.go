@@ -63,7 +63,12 @@ var sqlReserved = wordSet(ast.SQLReservedWords)
 var notAliases = wordSet(`ANTI ASOF FULL LEFT MATCH_RECOGNIZE MINUS NATURAL OUTER PARTITION PIVOT POSITIONAL RIGHT SEMI
 	TABLESAMPLE UNPIVOT`)
 
-func (p *parser) peek() lex.Token { return lex.After(p.src, p.tok) }
+func (p *parser) peek() lex.Token {
+	if p.peekedAt != p.tok || p.tok.Kind == lex.EOF {
+		p.peekedAt, p.peeked = p.tok, lex.After(p.src, p.tok)
+	}
+	return p.peeked
+}
 
 // skipWord consumes one of the words, which messages and completion do not mention.
 func (p *parser) skipWord(words ...string) bool {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 
+	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/sql/sqlapi"
 	"github.com/nervix-go/nervix/host/storage/keyed/rowcodec"
@@ -31,8 +32,8 @@ type planCache struct {
 	mu           sync.Mutex
 	newer, older map[planKey]*Plan
 	newerBytes   int
-	// graphs has those for which a cleanup is registered.
-	graphs map[weak.Pointer[model.Graph]]bool
+	// graphs has those for which a cleanup is registered, with the relations that plans share.
+	graphs map[weak.Pointer[model.Graph]]map[ident.Name]*sqlapi.Relation
 }
 
 type planKey struct {
@@ -95,10 +96,10 @@ func (c *planCache) add(graph *model.Graph, key planKey, p *Plan) {
 	c.newer[key] = p
 	c.newerBytes += size
 	if c.graphs == nil {
-		c.graphs = map[weak.Pointer[model.Graph]]bool{}
+		c.graphs = map[weak.Pointer[model.Graph]]map[ident.Name]*sqlapi.Relation{}
 	}
-	if graph != nil && !c.graphs[key.graph] {
-		c.graphs[key.graph] = true
+	if graph != nil && c.graphs[key.graph] == nil {
+		c.graphs[key.graph] = map[ident.Name]*sqlapi.Relation{}
 		runtime.AddCleanup(graph, c.forget, key.graph)
 	}
 }
@@ -110,4 +111,29 @@ func (c *planCache) forget(graph weak.Pointer[model.Graph]) {
 	outdated := func(key planKey, _ *Plan) bool { return key.graph == graph }
 	maps.DeleteFunc(c.newer, outdated)
 	maps.DeleteFunc(c.older, outdated)
+}
+
+// storedRelation describes a table or view that stores rows, or returns nil. The result must not be changed.
+func (c *planCache) storedRelation(graph *model.Graph, name ident.Name) *sqlapi.Relation {
+	c.mu.Lock()
+	shared := c.graphs[weak.Make(graph)]
+	relation := shared[name]
+	c.mu.Unlock()
+	if relation != nil {
+		return relation
+	}
+	stored := graph.StoredRelation(ident.Name(strings.Clone(string(name)))) // it may be a part of a script
+	if stored == nil {
+		return nil
+	}
+	relation = &sqlapi.Relation{Schema: stored.Schema, Key: stored.Key, Unique: !stored.Table.Multiset}
+	for _, index := range stored.Indexes {
+		relation.Indexes = append(relation.Indexes, index.Fields)
+	}
+	if shared != nil {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		shared[stored.Schema.Name()] = relation
+	}
+	return relation
 }

@@ -225,13 +225,9 @@ func (p *Plan) relationFinder(
 		if known[name] != nil {
 			return known[name]
 		}
-		stored := graph.StoredRelation(name)
+		known[name] = p.executor.cache.storedRelation(graph, name)
 		switch {
-		case stored != nil:
-			known[name] = &sqlapi.Relation{Schema: stored.Schema, Key: stored.Key, Unique: !stored.Table.Multiset}
-			for _, index := range stored.Indexes {
-				known[name].Indexes = append(known[name].Indexes, index.Fields)
-			}
+		case known[name] != nil:
 		case subscription && graph.Relay(name) != nil:
 			known[name] = &sqlapi.Relation{Schema: graph.Relay(name).Schema}
 		default:

@@ -25,9 +25,9 @@ func (s *session) translatesNames() bool {
 // usesDraft reports whether statements see the queued definitions without committing them. Where DuckDB's
 // dialect does not, see early_drop.go.
 func (s *session) usesDraft() bool {
-	t := &s.txn
-	if len(t.queued) == 0 || s.translatesNames() {
-		return s.translatesNames()
+	t, translates := &s.txn, s.translatesNames()
+	if translates || len(t.queued) == 0 {
+		return translates
 	}
 	d := s.config.Control.State().Domains[s.domain]
 	if d == nil {
@@ -125,7 +125,19 @@ func (p *planned) translate(ctx context.Context) (revision, error) {
 	if p.mentions == nil {
 		p.mentions = ddl.Mentions(p.written)
 	}
-	at, bindings, err := p.session.bindNames(ctx, p.right, p.mentions)
+	// Unless the transaction has changed something, only the definitions and search_path decide.
+	s := p.session
+	isUnchanged := len(s.txn.queued) == 0 && !s.txn.hasWrites()
+	if isUnchanged && p.boundSettings == s.settings {
+		if at, err := s.currentRevision(ctx, p.right); err != nil || at.graph == p.boundGraph {
+			return at, err
+		}
+	}
+	at, bindings, err := s.bindNames(ctx, p.right, p.mentions)
+	p.boundGraph, p.boundSettings = nil, nil
+	if err == nil && isUnchanged {
+		p.boundGraph, p.boundSettings = at.graph, s.settings
+	}
 	if err == nil && !slices.Equal(bindings, p.bindings) {
 		p.stmt, p.bindings, p.options.CacheKey = bindings.Apply(p.written), bindings, bindings.CacheKey(p.text)
 	}

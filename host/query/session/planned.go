@@ -9,6 +9,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/query"
@@ -28,6 +29,9 @@ type planned struct {
 	mentions      []ddl.Mention
 	bindings      ddl.Bindings
 	options       exec.Options
+	// boundGraph and boundSettings are nil, or those for which bindings holds in a transaction without changes.
+	boundGraph    *model.Graph
+	boundSettings *settings
 	// literalZone is the zone of the session when it prepared the statement.
 	literalZone string
 	// system is options.System, as of the latest execution.
@@ -108,6 +112,7 @@ func (p *planned) authorize(ctx context.Context) (revision, error) {
 		}
 	}
 	p.stmt, p.bindings, p.options.CacheKey = p.written, nil, p.text // USE may have left such a domain
+	p.boundGraph, p.boundSettings = nil, nil
 	p.noteCopyBack()
 	err := s.commitDefinitionsEarly(ctx)
 	if err != nil && codeOf(err) == fault.TransactionActive && p.isIndependentOfQueued(ctx) {

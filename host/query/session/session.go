@@ -121,6 +121,9 @@ type session struct {
 	ownerTag     string
 	ownsObjects  bool
 	stagedTables int
+	// onWait is reportWait, which is allocated only once, and sets waiting.
+	onWait  func(cause string)
+	waiting bool
 	// isInternal means that no client has sent its statements. They can use the objects of any session.
 	isInternal bool
 }

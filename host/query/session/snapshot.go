@@ -54,17 +54,16 @@ func (s *session) pinEpochs(
 		return pin.share(), nil
 	}
 	if !s.keepsSnapshot() {
-		waited := false
+		if s.onWait == nil {
+			s.onWait = s.reportWait
+		}
 		snapshot, err := s.config.Store.Snapshot(ctx, at.domain, relations, query.ReadOptions{
 			Eventual: relaxed && s.settings.eventual,
 			Stale:    relaxed && s.settings.stale,
-			Waiting: func(cause string) {
-				waited = true
-				s.config.Activity.SetWaiting(s.options.ProcessID, cause)
-				s.notice("", "the statement waits for "+cause)
-			},
+			Waiting:  s.onWait,
 		})
-		if waited {
+		if s.waiting {
+			s.waiting = false
 			s.config.Activity.SetWaiting(s.options.ProcessID, "")
 		}
 		if err == nil {
@@ -81,6 +80,12 @@ func (s *session) pinEpochs(
 	}
 	t.snapshot, t.revision = &sharedSnapshot{snapshot: snapshot}, at
 	return t.snapshot.share(), nil
+}
+
+func (s *session) reportWait(cause string) {
+	s.waiting = true
+	s.config.Activity.SetWaiting(s.options.ProcessID, cause)
+	s.notice("", "the statement waits for "+cause)
 }
 
 // releaseIfPrepared fails if a new snapshot may have the writes of a transaction, but not its definitions.

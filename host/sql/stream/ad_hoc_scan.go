@@ -148,8 +148,11 @@ func (g *generator) constraint(n *plan.Scan, condition *plan.Expr) (c sqlapi.Con
 				narrow = plan.ListOf(narrow)
 			}
 			// No value of the field lies strictly between a constant and its rounding.
+			isExact := value.IsInteger() && x.Is(types.I32) && value.Int == int64(int32(value.Int))
 			value = g.scalar.TryCast(value, narrow)
-			c.Op, c.Redundant = ops[1], true
+			if !isExact {
+				c.Op, c.Redundant = ops[1], true
+			}
 		}
 		c.Values = append(c.Values, g.compile(value, nil))
 	}
