@@ -30,6 +30,9 @@ func (i *Inspector) showRelations(
 	var list []describe.RelationEntry
 	l := i.newLister(d, graph)
 	for def := range graph.Catalog().OfKind(stmt.Kind) {
+		if ast.SessionOf(def.DefName()) != "" { // it is temporary or staged
+			continue
+		}
 		entry := describe.RelationEntry{Name: def.DefName(), Updating: isUpdating(def)}
 		entry.Status = l.relation(ctx, def).Status
 		switch def := def.(type) {

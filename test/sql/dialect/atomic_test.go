@@ -78,7 +78,8 @@ func testTemporaryTablesAreHidden(t *testing.T, node *nodes.Node) {
 	} {
 		other.ExpectError(strings.ReplaceAll(sql, "@", name), "0A000")
 	}
-	other.Expect("SHOW TABLES FORMAT JSON", "[]")
+	nodes.Equal(t, strings.Contains(other.Run("SHOW TABLES"), name), false)
+	nodes.Contains(t, other.Run(listAllTables), name)
 	other.Expect("SELECT count(*) FROM nervix.relations", "0")
 	owner.Run("DROP TABLE own")
 }
