@@ -66,11 +66,11 @@ var generalAdvice = map[fault.Code]string{
 	"session.violated":       "check that the versions of both peers are compatible",
 	"sql.history": "use a [source that can be replayed](../../how-to/change-a-view.md#history), " +
 		"or send the rows again",
-	"sql.limit":            "simplify the query to fit the [limits](../sql/overview.md#limits)",
+	"sql.limit":            "simplify the query to fit the [limits](../sql.md#limits)",
 	"sql.name":             "check the spelling, qualify the column with its table, or give it an alias",
 	"sql.source":           "check the client and the name of the table, or declare the columns",
 	"sql.type":             "convert the value to an accepted [type](../nspl/types.md)",
-	"sql.unsupported":      "rewrite the query with the [supported forms](../sql/overview.md#queries)",
+	"sql.unsupported":      "rewrite the query with the [supported forms](../sql.md#queries)",
 	"sql.updating":         "use a [sink that applies changes](../views/output.md#sinks), or an append-only view",
 	"state.closed":         "use another node, or wait for this one to restart",
 	"state.stale":          "nothing; this is expected when work moves to another node or restarts",

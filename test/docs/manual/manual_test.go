@@ -67,7 +67,7 @@ func TestPagesRun(t *testing.T) {
 		"docs/reference/formats/csv.md",
 		"docs/reference/state/hash-maps.md",
 		"docs/reference/formats/protobuf.md",
-		"docs/reference/sql/overview.md",
+		"docs/reference/sql.md",
 		"docs/reference/tables/dead-letters.md",
 		"docs/reference/sql/functions.md",
 		"docs/reference/sql/streaming-time.md",
