@@ -12,10 +12,13 @@ import (
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
 
-// describeTopic returns the newest schema of a topic's values. It asks only the schema registry.
+// describeTopic returns the newest schema of a topic's values from the registry, or a sample of JSON.
 func describeTopic(ctx context.Context, r sdk.DescribeRequest) (descriptor.Catalog, error) {
 	if parts := strings.Split(r.Format, ":"); len(parts) == 3 {
 		return describePrefix(ctx, r.Client, sdk.Format{Name: parts[0], Message: parts[2]}, parts[1])
+	}
+	if r.Format == "json" {
+		return sampleTopic(ctx, r)
 	}
 	topic := r.Options["topic"]
 	format, err := schemaregistry.Latest(ctx, r.Client, r.Format, topic+"-value")

@@ -67,7 +67,9 @@ func (t topic) fingerprint() [16]byte {
 // owns reports whether this instance reads a partition under OFFSET BY DOMAIN.
 func (s *source) owns(id int32) bool { return s.request.Owns(number(id)) }
 
-func (s *source) latest() bool { return s.request.Client["auto.offset.reset"] == "latest" }
+func (s *source) latest() bool {
+	return s.ends == nil && s.request.Client["auto.offset.reset"] == "latest"
+}
 
 // openDomain reads this instance's partitions from the positions that the host has stored.
 func (s *source) openDomain(ctx context.Context, opened *sdk.SourceOpened) (err error) {

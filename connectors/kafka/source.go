@@ -9,6 +9,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"sync"
 	"time"
@@ -62,6 +63,8 @@ type source struct {
 	identity []byte
 	// starts are the offsets of partitions that have no stored or committed one.
 	starts map[int32]int64
+	// ends are the offsets at which reading stops. They are nil without bundled.BoundedOption.
+	ends map[int32]int64
 	// moves has the partitions whose group offset may still have to be set, as of Open.
 	moves map[int32]kgo.EpochOffset
 	// foreign has the partitions whose offset in a former group was committed by another program.
@@ -140,6 +143,12 @@ func (s *source) Open(ctx context.Context, r sdk.SourceRequest) (opened sdk.Sour
 	}
 	if opened.Changed, err = s.verify(ctx); err != nil {
 		return opened, err
+	}
+	if s.group == "" && r.Options[bundled.BoundedOption] == "true" {
+		s.ends, err = s.listStarts(ctx, time.Time{}, true)
+		if err != nil {
+			return opened, err
+		}
 	}
 	open := s.openDomain
 	if s.group != "" {
@@ -275,7 +284,20 @@ func (s *source) Read(ctx context.Context, b *sdk.Batch) error {
 	if len(s.ledger.queue) == 0 {
 		s.notify()
 	}
+	if s.finished() {
+		return io.EOF
+	}
 	return nil
+}
+
+// finished reports whether a bounded source has delivered all its records. The caller holds mu.
+func (s *source) finished() bool {
+	for id, end := range s.ends {
+		if p := s.ledger.partitions[id]; p != nil && p.delivered < end {
+			return false
+		}
+	}
+	return s.ends != nil
 }
 
 // fill adds queued records to b. It stops at a record whose schema has to be fetched, and returns it.
@@ -318,7 +340,7 @@ func (s *source) append(b *sdk.Batch, r *kgo.Record, serial uint64, gap bool) bo
 	var buffer [positionBytes]byte
 	at := position{r.Offset, r.LeaderEpoch, serial, r.Partition}.put(&buffer)
 	limit := s.request.Environment.MaxPayload
-	if gap || r.Attrs.IsControl() {
+	if gap || r.Attrs.IsControl() || s.ends != nil && r.Offset >= s.ends[r.Partition] {
 		b.Progress(at)
 		return true
 	}

@@ -6,6 +6,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
+	"slices"
 
 	"github.com/nervix-go/nervix/connectors/s3/bucket"
 	"github.com/nervix-go/nervix/plugins/descriptor"
@@ -13,32 +15,31 @@ import (
 	"github.com/nervix-go/nervix/plugins/textstream"
 )
 
-// describeAvro returns the schema in the header of the object under the prefix that was modified last.
-func describeAvro(ctx context.Context, r sdk.DescribeRequest) (none descriptor.Catalog, _ error) {
+// describeObjects returns the schema or samples of the objects under the prefix that were modified last.
+func describeObjects(ctx context.Context, r sdk.DescribeRequest) (none descriptor.Catalog, _ error) {
 	b, err := bucket.Open(r.Client, r.Options["bucket"], r.Environment.Lease)
 	if err != nil {
 		return none, err
 	}
 	defer b.Close()
 	prefix := r.Options["prefix"]
-	var newest bucket.Object
+	var newest []bucket.Object // from the oldest to the newest
 	err = b.List(ctx, prefix, 0, func(o bucket.Object) bool {
-		if o.Size > 0 && !o.Archived && !bucket.IsAuxiliary(o.Key, prefix) && o.Modified >= newest.Modified {
-			newest = o
+		if o.Size > 0 && !o.Archived && !bucket.IsAuxiliary(o.Key, prefix) {
+			newest = append(newest, o)
+			slices.SortStableFunc(newest, func(x, y bucket.Object) int { return cmp.Compare(x.Modified, y.Modified) })
+			newest = newest[max(len(newest)-descriptor.SampleFiles, 0):]
 		}
 		return true
 	})
-	if err != nil || newest.Key == "" {
+	if err != nil || len(newest) == 0 {
 		return none, cmp.Or(err, fmt.Errorf("there is no object under the prefix %q", prefix))
 	}
-	body, err := b.Read(ctx, newest, 0, newest.Size)
-	if err != nil {
-		return none, err
+	var keys []string
+	for _, o := range newest {
+		keys = append(keys, o.Key)
 	}
-	defer body.Close()
-	layout, err := textstream.AvroSchema(body)
-	if err != nil {
-		return none, fmt.Errorf("%s: %w", newest.Key, err)
-	}
-	return descriptor.Catalog{Tables: []descriptor.SourceTable{{Layout: layout}}}, nil
+	return textstream.Describe(r.Format, keys, func(i int) (io.ReadCloser, error) {
+		return b.Read(ctx, newest[i], 0, newest[i].Size)
+	})
 }

@@ -19,7 +19,7 @@ import (
 func Connector() sdk.Connector {
 	return sdk.Connector{
 		Descriptor: bundled.S3(),
-		Describe:   describeAvro,
+		Describe:   describeObjects,
 		Source:     func() sdk.Source { return &source{} },
 		Sink:       func() sdk.Sink { return &sink{} },
 	}

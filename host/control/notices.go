@@ -112,6 +112,7 @@ func viewNotices(p planner.Step) (list []registry.Notice) {
 		}
 		list = append(list, n)
 	}
+	list = append(list, warningNotices(p.Change.SampleReports...)...) // the user should check the types
 	if more := len(list) - maxViewNotices; more > 0 {
 		list = append(list[:maxViewNotices], registry.Notice{Text: fmt.Sprintf("and %d more", more)})
 	}

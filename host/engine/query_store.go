@@ -12,6 +12,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/operator/connector"
 	"github.com/nervix-go/nervix/host/operator/resulttable"
 	"github.com/nervix-go/nervix/host/operator/stateful"
 	"github.com/nervix-go/nervix/host/operator/versioned"
@@ -28,6 +29,8 @@ func (e *Engine) QueryStore() query.Store { return e.queries }
 type storeEngine struct{ *Engine }
 
 func (e storeEngine) Committed(name ident.Domain) *registry.Domain { return e.committed(name) }
+
+func (e storeEngine) Sources() connector.Sources { return e.config.Sources }
 
 func (e storeEngine) AwaitChange(ctx context.Context, name ident.Domain, seen *registry.Domain) error {
 	return e.await(ctx, func() bool { return cmp.Or(e.mu.domains[name], &domainState{}).committed != seen })

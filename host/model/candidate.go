@@ -95,6 +95,8 @@ type candidate struct {
 	reuse         planReuse
 	// describe is set by DescribeSources.
 	describe infer.Describer
+	// sampleReports becomes Candidate.SampleReports.
+	sampleReports []string
 	// views decides what becomes of the state of views, and refreshes queues the statements about mirrors.
 	views     *generations.Planner
 	refreshes refreshQueue

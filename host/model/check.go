@@ -96,6 +96,8 @@ type Candidate struct {
 	Warnings fault.Diagnostics
 	// MirrorWarnings names the tables and changes that a new or refreshed mirror does not follow.
 	MirrorWarnings []string
+	// SampleReports describes the columns that LIKE SOURCE has inferred from JSON or CSV.
+	SampleReports []string
 
 	base        catalog.Catalog // before the changes, but with their renames
 	baseDrops   []ident.Ref     // Drops, with their names in base
@@ -177,6 +179,7 @@ func (c *candidate) check(changes []ast.Statement, objects func() []ident.Ref) (
 	c.difference(result)
 	c.listSQLEffects(result)
 	result.MirrorWarnings = c.refreshes.report()
+	result.SampleReports = c.sampleReports
 	c.compareState(graph, result)
 	c.compareGuests(graph, result)
 	result.base, result.Catalog, result.MemoryGrowth = c.base, c.now, c.memory.total

@@ -68,16 +68,17 @@ func (c *candidate) describeTable(table *ast.CreateTable) (*descriptor.SourceTab
 	query, errs := infer.QueryFor(c.now, table.Source.Connection)
 	parquet := bundled.Parquet(query.Kind) // not nil for files and objects
 	format, span := table.Decode.Format, table.Like.Span
+	sampled := (parquet != nil || readsRecords(table)) && (format == ast.InlineJSON || format == ast.InlineCSV)
 	switch {
 	case errs != nil:
 		return nil, errs
 	case table.Captured() && query.Options[bundled.TableOption] == "":
 		return nil, infer.SourceError(table.Source.Span, "the table does not name its source table", "add SNAPSHOT TABLE 'name'")
-	case readsRecords(table) && !usesRegistry(format):
-		return nil, infer.SourceError(table.Decode.Span, "LIKE SOURCE takes the columns of a topic from a schema registry",
-			"write DECODE AVRO or DECODE PROTOBUF, or declare the columns")
-	case parquet != nil && format != ast.InlineAvro && format != ast.InlineParquet:
-		return nil, infer.SourceError(table.Decode.Span, "only Avro and Parquet files describe their columns",
+	case readsRecords(table) && !usesRegistry(format) && format != ast.InlineJSON:
+		return nil, infer.SourceError(table.Decode.Span, "LIKE SOURCE cannot infer the columns of a topic in this format",
+			"write DECODE JSON, AVRO or PROTOBUF, or declare the columns")
+	case parquet != nil && !sampled && format != ast.InlineAvro && format != ast.InlineParquet:
+		return nil, infer.SourceError(table.Decode.Span, "only the columns of JSON, CSV, Avro and Parquet files can be inferred",
 			"declare them, or name a message with DECODE PROTOBUF USING RESOURCE")
 	case c.describe == nil:
 		old, ok := c.base.Find(c.now.Ref(table)).(*ast.CreateTable)
@@ -100,6 +101,9 @@ func (c *candidate) describeTable(table *ast.CreateTable) (*descriptor.SourceTab
 			"LIKE SOURCE connects when the table is created; fix the cause, or declare the columns")
 	}
 	source := found.Tables[0]
+	if sampled {
+		c.sampleReports = append(c.sampleReports, infer.SampleReport(table, found)...)
+	}
 	if usesRegistry(format) {
 		if err := inferFromLayout(&source, format); err != nil {
 			return nil, infer.SourceError(span, "the schema of the source cannot be used: "+err.Error(), "")

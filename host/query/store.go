@@ -8,6 +8,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 
 	"github.com/nervix-go/nervix/host/flow/epoch"
+	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/nspl/ast"
@@ -31,6 +32,7 @@ type Store interface {
 // A Snapshot reads relations as of their pinned epochs. It is safe for concurrent use.
 type Snapshot interface {
 	// Scan returns the selected rows in any order. A row with several copies is repeated.
+	// A table that stores no rows is read from its source, without an epoch or any condition.
 	Scan(ctx context.Context, scan Scan) (Rows, error)
 	// Epoch returns the pinned epoch of a relation.
 	Epoch(relation ident.Name) epoch.Number
@@ -58,6 +60,9 @@ type Scan struct {
 	Now *vtime.Logical
 	// First, if not nil, lets the store omit rows. It requires that Keys and Filter are nil.
 	First *FirstRows
+	// Warn is called by Next if a table that is read from its source skips a record. If it is nil, the
+	// scan fails instead.
+	Warn func(fault.Warning)
 }
 
 // FirstRows declares that a reader needs no row to which it prefers Count others, by their values of one field.

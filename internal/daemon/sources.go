@@ -10,12 +10,22 @@ import (
 
 	"github.com/nervix-go/nervix/host/model/infer"
 	"github.com/nervix-go/nervix/host/storage/datadir"
+	"github.com/nervix-go/nervix/internal/scaffold"
 	"github.com/nervix-go/nervix/plugins/descriptor"
 	"github.com/nervix-go/nervix/plugins/supervise"
 )
 
 func (n *Node) describeSource(ctx context.Context, q infer.Query) (descriptor.Catalog, error) {
-	return n.plugins.Describe(ctx, q.Kind, q.Client, q.Options, q.Format)
+	return describeWith(ctx, n.plugins, q)
+}
+
+// describeWith asks a connector for its tables. If that sends samples, it infers a table from them.
+func describeWith(ctx context.Context, connectors *supervise.Host, q infer.Query) (descriptor.Catalog, error) {
+	found, err := connectors.Describe(ctx, q.Kind, q.Client, q.Options, q.Format)
+	if err != nil || len(found.Samples) == 0 {
+		return found, err
+	}
+	return scaffold.InferSamples(scaffold.Format(q.Format), found.Samples)
 }
 
 // DescribeSource answers a query as a node with these options would, without opening one. The connector runs only
@@ -35,5 +45,5 @@ func DescribeSource(ctx context.Context, o Options, q infer.Query) (descriptor.C
 		Connectors: o.BuiltIn.Beside(installed, folder, log), FileRoot: o.FileRoot, Secrets: secrets, Log: log,
 	})
 	defer plugins.Close(ctx)
-	return plugins.Describe(ctx, q.Kind, q.Client, q.Options, q.Format)
+	return describeWith(ctx, plugins, q)
 }

@@ -11,6 +11,30 @@ type Catalog struct {
 	// SearchPath has the schemas in which the client looks for a table whose name has none. They are
 	// spelled as in SourceTable.
 	SearchPath []string `json:"search_path,omitempty"`
+	// Samples replaces Tables for JSON and CSV, whose columns the host infers. It is never stored.
+	Samples []Sample `json:"samples,omitempty"`
+	// Notes has what the user should know about that inference. Only the host sets it.
+	Notes []SampleNote `json:"notes,omitempty"`
+}
+
+// A source samples about SampleBytes in all, from at most SampleFiles files or objects.
+const (
+	SampleBytes = 4 << 20
+	SampleFiles = 16
+)
+
+// A Sample is a part of a file, object or topic.
+type Sample struct {
+	// Name is the path or the topic. The key=value directories of a path become columns.
+	Name string `json:"name"`
+	// Payloads has JSON records, or a single element with the start of a CSV file.
+	Payloads [][]byte `json:"payloads"`
+}
+
+// A SampleNote explains a choice of the inference. Column is empty if it concerns the whole table.
+type SampleNote struct {
+	Column string `json:"column,omitempty"`
+	Text   string `json:"text"`
 }
 
 // SourceTable describes a table of a database, or the records of a topic.
@@ -41,6 +65,8 @@ type SourceColumn struct {
 	Name string `json:"name"`
 	// Type is the SQL type that holds its values, such as BIGINT, DECIMAL(20,0) or VARCHAR[].
 	Type string `json:"type"`
+	// RawJSON is set for a sampled column of type JSON, which holds the text of any value.
+	RawJSON bool `json:"raw_json,omitempty"`
 	// SourceType is the type in the source's own dialect. Sinks receive it as TargetColumn.SourceType.
 	SourceType string `json:"source_type,omitempty"`
 	// ID identifies the column within its table across renames. It is empty if the source has no such id.

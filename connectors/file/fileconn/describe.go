@@ -5,7 +5,9 @@ package fileconn
 import (
 	"context"
 	"fmt"
+	"io"
 	"os"
+	"slices"
 
 	"github.com/nervix-go/nervix/plugins/descriptor"
 	"github.com/nervix-go/nervix/plugins/fileroot"
@@ -13,8 +15,8 @@ import (
 	"github.com/nervix-go/nervix/plugins/textstream"
 )
 
-// describeAvro returns the schema in the header of the matching file that was modified last.
-func describeAvro(_ context.Context, r sdk.DescribeRequest) (none descriptor.Catalog, _ error) {
+// describeFiles returns the schema or samples of the matching files that were modified last.
+func describeFiles(_ context.Context, r sdk.DescribeRequest) (none descriptor.Catalog, _ error) {
 	pattern, err := cleanPath(r.Options[descriptor.Path])
 	if err != nil {
 		return none, err
@@ -32,23 +34,21 @@ func describeAvro(_ context.Context, r sdk.DescribeRequest) (none descriptor.Cat
 	if err != nil {
 		return none, err
 	}
-	var newest beside
+	var files []beside
 	for _, f := range found.all {
-		if f.info.Size() > 0 && (newest.info == nil || !f.info.ModTime().Before(newest.info.ModTime())) {
-			newest = f
+		if f.info.Size() > 0 {
+			files = append(files, f)
 		}
 	}
-	if newest.info == nil {
+	if len(files) == 0 {
 		return none, fmt.Errorf("%s: no such file, or it is empty", root.Path(pattern))
 	}
-	file, err := root.OpenFile(newest.name, os.O_RDONLY, 0)
-	if err != nil {
-		return none, err
+	slices.SortStableFunc(files, func(a, b beside) int { return a.info.ModTime().Compare(b.info.ModTime()) })
+	var names []string
+	for _, f := range files {
+		names = append(names, f.name)
 	}
-	defer file.Close()
-	layout, err := textstream.AvroSchema(file)
-	if err != nil {
-		return none, fmt.Errorf("%s: %w", newest.name, err)
-	}
-	return descriptor.Catalog{Tables: []descriptor.SourceTable{{Layout: layout}}}, nil
+	return textstream.Describe(r.Format, names, func(i int) (io.ReadCloser, error) {
+		return root.OpenFile(names[i], os.O_RDONLY, 0)
+	})
 }

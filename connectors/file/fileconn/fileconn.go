@@ -34,7 +34,7 @@ func connectorAt(now func() vtime.Mono, openFiles int64) sdk.Connector {
 	common.spare.Store(openFiles)
 	return sdk.Connector{
 		Descriptor: descriptor.File(),
-		Describe:   describeAvro,
+		Describe:   describeFiles,
 		Source:     func() sdk.Source { return &source{shared: common} },
 		Sink:       func() sdk.Sink { return &anySink{&sink{}} },
 	}

@@ -11,6 +11,7 @@ const (
 	QuerySchema       Code = "query.schema"
 	QueryParameter    Code = "query.parameter"
 	QueryNotStored    Code = "query.not_stored"
+	QuerySource       Code = "query.source"
 	QueryCardinality  Code = "query.cardinality"
 	QueryCancelled    Code = "query.cancelled"
 	QueryInterrupted  Code = "query.interrupted"
@@ -70,6 +71,8 @@ func queryCodes() []Entry {
 			"pass a value for each parameter, and cast it if needed, as in $1::BIGINT"},
 		{QueryNotStored, ClassUser, RetryNever, "The table or view stores no rows.",
 			"query a MATERIALIZED view over it"},
+		{QuerySource, ClassUser, RetryNever, "A query could not read the source of a table.",
+			"fix the cause, or query a MATERIALIZED view over the table"},
 		{QueryCardinality, ClassUser, RetryNever,
 			"A subquery returned several rows, or ON CONFLICT would update a row twice.",
 			"remove the duplicate rows"},

@@ -110,6 +110,7 @@ var sqlStates = map[fault.Code]string{
 	fault.DomainRunning:                 "55000",
 	fault.DomainStopped:                 "55000",
 	fault.ModelNotMaterialized:          "55000",
+	fault.QuerySource:                   "55000",
 	fault.QueryNotStored:                "55000",
 	fault.SQLHistoryLost:                "55000",
 	fault.WriteTarget:                   "55000",

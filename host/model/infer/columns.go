@@ -68,6 +68,7 @@ func WithInferred(table *ast.CreateTable, source *descriptor.SourceTable) (*ast.
 		}
 		merged.Columns = append(merged.Columns, ast.TableColumn{
 			Node: table.Like.Node, Name: ast.SQLName{Text: column.Name, Span: span}, Type: typ, Date: typ.Scalar == types.Date,
+			JSON: column.RawJSON,
 		})
 	}
 	merged.Columns = append(merged.Columns, further...)

@@ -301,7 +301,7 @@ func TestMirrorRejections(t *testing.T) {
 		"CREATE TABLE x (LIKE SOURCE) FROM MYSQL db TABLE keyless":        "no primary key",
 		"CREATE TABLE x (LIKE SOURCE EXCLUDE (id)) FROM MYSQL db TABLE t": "part of the key",
 		"CREATE TABLE x (LIKE SOURCE EXCLUDE (z)) FROM MYSQL db TABLE t":  "no column `z`",
-		"CREATE TABLE x (LIKE SOURCE) FROM FILE 'in' DECODE JSON":         "only Avro and Parquet",
+		"CREATE TABLE x (LIKE SOURCE) FROM FILE 'in' DECODE TEXT":         "JSON, CSV, Avro and Parquet",
 		"CREATE EMITTER x FROM v TO STDOUT ENCODE AVRO SCHEMA v":          "needs a codec",
 	} {
 		_, errs := d.try(nspltest.Parse[ast.Statement](t, text)...)

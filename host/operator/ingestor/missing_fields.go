@@ -19,7 +19,7 @@ type missingFielder interface {
 // once, however many files or epochs lack it. Those that directories supply are not missing.
 func (g *group) reportMissingFields(decoder codec.Decoder, supplied []directoryField) {
 	d, ok := decoder.(missingFielder)
-	if !ok || g.i.lane == nil { // a Replayer has no lane
+	if !ok || g.i.lane == nil { // a Replayer or Reader has no lane
 		return
 	}
 	const reason = "the header or writer's schema of some input lacks it, so it is null there; check its spelling"

@@ -48,6 +48,20 @@ type batchNotes struct {
 	continued  []uint32 // see connector.Notice
 }
 
+// add records what a notice says about the next batch.
+func (b *batchNotes) add(n connector.Notice) {
+	b.unfinished = b.unfinished || n.Unfinished
+	if len(n.Layouts) > 0 {
+		b.layouts = n.Layouts
+	}
+	if len(n.Progress) > 0 {
+		b.progress = slices.Compact(n.Progress)
+	}
+	if len(n.Continued) > 0 {
+		b.continued = n.Continued
+	}
+}
+
 // Unread returns the input that was neither delivered nor rejected, as reasons by name: a half-
 // written record, an unreadable file, or a path that matches nothing.
 func (in *Ingestor) Unread() map[string]string {
@@ -154,17 +168,7 @@ func (i *instance) notice(l *lanes.Lane, n connector.Notice) {
 	}
 	i.lag.notice(n)
 	i.copier.notice(n)
-	next := &i.notices.next
-	next.unfinished = next.unfinished || n.Unfinished
-	if len(n.Layouts) > 0 {
-		next.layouts = n.Layouts
-	}
-	if len(n.Progress) > 0 {
-		next.progress = slices.Compact(n.Progress)
-	}
-	if len(n.Continued) > 0 {
-		next.continued = n.Continued
-	}
+	i.notices.next.add(n)
 	i.gate.loading.beginSnapshots(n.Loading)
 	i.updateGate()
 	if n.Capture != nil {

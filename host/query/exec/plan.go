@@ -165,6 +165,7 @@ func (e *Executor) compile(r request) (_ *Plan, explain sqlapi.Explainer, err er
 	if len(faults) > 0 {
 		return nil, nil, compileError(faults)
 	}
+	usesHashMaps = usesHashMaps || len(graph.HashMaps) > 0 && p.readsSources() // a computed column may use one
 	if usesHashMaps && e.LoadHashMaps != nil {
 		if err := e.LoadHashMaps(graph); err != nil {
 			return nil, nil, err
@@ -230,6 +231,8 @@ func (p *Plan) relationFinder(
 		case known[name] != nil:
 		case subscription && graph.Relay(name) != nil:
 			known[name] = &sqlapi.Relation{Schema: graph.Relay(name).Schema}
+		case graph.ReadableFromSources(name):
+			known[name] = &sqlapi.Relation{Schema: graph.Relay(name).Schema, Supplied: true, FromSource: true}
 		default:
 			known[name] = p.systemRelation(graph, options.System, name)
 			return known[name]
@@ -237,6 +240,13 @@ func (p *Plan) relationFinder(
 		p.addRelations(name)
 		return known[name]
 	}
+}
+
+// readsSources reports whether the query reads a table from its source.
+func (p *Plan) readsSources() bool {
+	return slices.ContainsFunc(p.compiled.Stages, func(s *sqlapi.Stage) bool {
+		return s.Kind == sqlapi.StageScan && s.Scan.Relation.FromSource
+	})
 }
 
 func (p *Plan) addRelations(names ...ident.Name) {

@@ -24,6 +24,9 @@ func (p *planned) analyze(ctx context.Context, call query.Call) (out control.Out
 		return out, err
 	}
 	defer pin.release()
+	if snapshot != nil {
+		snapshot = &warningSnapshot{Snapshot: snapshot, statement: p}
+	}
 	explain := p.stmt.(*ast.Explain)
 	q := explain.Statement.(*ast.QueryStatement).Query
 	out.Text, err = p.analyzed.Analyze(ctx, p.revision.graph, q, p.options, snapshot, call.Arguments)

@@ -64,9 +64,10 @@ func (p *planned) reply(ctx context.Context, arguments query.Arguments) (describ
 		return describe.Entries{}, err
 	}
 	defer pin.release()
-	rows, err := p.query.Reply(ctx, p.session.atTransactionTime(snapshot), arguments)
+	warning := &warningSnapshot{Snapshot: p.session.atTransactionTime(snapshot), statement: p}
+	rows, err := p.query.Reply(ctx, warning, arguments)
 	if err == nil {
-		p.warnOfReads(p.query.Relations())
+		p.warnOfReads(p.query.Relations(), warning.sent)
 	}
 	return rows, err
 }

@@ -298,7 +298,7 @@ func (p *planned) attempt(ctx context.Context, call query.Call) (result query.Re
 	case p.write != nil:
 		result, err = p.change(ctx, call)
 		if err == nil {
-			p.warnOfReads(p.write.Relations())
+			p.warnOfReads(p.write.Relations(), nil)
 		}
 	case p.analyzed != nil:
 		report, err := p.analyze(ctx, call)
@@ -328,12 +328,13 @@ func (p *planned) read(ctx context.Context, call query.Call) (query.Rows, error)
 	if err != nil {
 		return nil, err
 	}
-	rows, err := p.query.Run(s.atTransactionTime(snapshot), call.Arguments)
+	warning := &warningSnapshot{Snapshot: s.atTransactionTime(snapshot), statement: p}
+	rows, err := p.query.Run(warning, call.Arguments)
 	if err != nil {
 		pin.release()
 		return nil, err
 	}
-	p.warnOfReads(p.query.Relations())
+	warning.sent = p.warnOfReads(p.query.Relations(), nil)
 	if pin == nil {
 		return rows, nil
 	}

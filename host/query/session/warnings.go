@@ -3,6 +3,7 @@
 package session
 
 import (
+	"context"
 	"sync"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
@@ -10,6 +11,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/loss"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/query"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/registry/marks"
 )
@@ -109,19 +111,40 @@ func (v *Service) withNewestMarks(at revision) revision {
 }
 
 // warnOfReads reports the warnings about the relations that a statement has read. It must be called after
-// their epochs are pinned, because waiting for an epoch can set and clear marks.
-func (p *planned) warnOfReads(relations []ident.Name) {
+// their epochs are pinned, because waiting for an epoch can set and clear marks. It adds them to
+// known, which the client has already, and returns the result.
+func (p *planned) warnOfReads(relations []ident.Name, known []fault.Warning) []fault.Warning {
 	if len(relations) == 0 {
-		return
+		return known
 	}
 	s := p.session
-	warnings := s.appendWarnings(nil, s.withNewestMarks(p.revision), relations)
+	warnings := s.appendWarnings(known, s.withNewestMarks(p.revision), relations)
 	if s.txn.snapshot != nil { // its rows still lack what has been repaired since
 		warnings = s.appendWarnings(warnings, s.txn.revision, relations)
 	}
-	if len(warnings) > 0 {
-		p.warn(nil, warnings)
+	if len(warnings) > len(known) {
+		p.warn(known, warnings)
 	}
+	return warnings
+}
+
+// A warningSnapshot warns the client of a query when a scan skips records of a source.
+type warningSnapshot struct {
+	query.Snapshot
+	statement *planned
+	// sent has all warnings of the query so far.
+	sent []fault.Warning
+}
+
+// Scan implements query.Snapshot.
+func (s *warningSnapshot) Scan(ctx context.Context, scan query.Scan) (query.Rows, error) {
+	scan.Warn = func(w fault.Warning) {
+		if before := s.sent; !w.In(before) {
+			s.sent = append(s.sent, w)
+			s.statement.warn(before, s.sent)
+		}
+	}
+	return s.Snapshot.Scan(ctx, scan)
 }
 
 // warn passes a change of the statement's warnings to the client.

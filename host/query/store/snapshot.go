@@ -125,8 +125,7 @@ func (n *snapshot) expired() bool { return len(n.epochs) > 0 && n.expiry.Left() 
 func (n *snapshot) Scan(ctx context.Context, scan query.Scan) (query.Rows, error) {
 	r := n.definitions.relation(scan.Relation)
 	if r == nil {
-		return nil, newError(fault.QueryNotStored,
-			"`"+string(scan.Relation)+"` stores no rows; select from a MATERIALIZED VIEW")
+		return n.scanSource(ctx, scan)
 	}
 	q, err := r.newRequest(n.domain, scan, *cmp.Or(scan.Now, &n.now))
 	if err != nil {

@@ -22,6 +22,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/operator/connector"
 	"github.com/nervix-go/nervix/host/operator/versioned"
 	"github.com/nervix-go/nervix/host/query"
 	"github.com/nervix-go/nervix/host/registry"
@@ -38,6 +39,7 @@ type Engine interface {
 	// Now returns the time of a domain.
 	Now(ident.Domain) vtime.Logical
 	Budget() *budget.Budget
+	Sources() connector.Sources
 
 	// Pin keeps the published epochs of result tables readable. It waits while a table is loading, unless that
 	// is among optional; its epoch is then 0.

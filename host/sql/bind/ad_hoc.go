@@ -76,7 +76,9 @@ func (b *Binder) constantCount(e *ast.SQLExpr, null int64) *plan.Expr {
 }
 
 // postgres reports whether the query came through the PostgreSQL port, and is not that of a view.
-func (b *Binder) postgres() bool { return b.env.AdHoc != nil && b.env.AdHoc.Postgres }
+func (b *Binder) postgres() bool {
+	return b.env.AdHoc != nil && b.env.AdHoc.Postgres && b.inlinedViews == 0
+}
 
 // storedRows reads the rows that a table or view has stored. It returns nil if there is none of that name.
 func (b *Binder) storedRows(written ast.SQLName) *scope {
@@ -90,8 +92,11 @@ func (b *Binder) storedRows(written ast.SQLName) *scope {
 	}
 
 	var def ast.Definition
-	if !relation.Supplied {
+	if !relation.Supplied || relation.FromSource {
 		def = cmp.Or(b.find(ident.KindTable, written.Text), b.find(ident.KindView, written.Text))
+	}
+	if view, ok := def.(*ast.CreateView); ok && relation.FromSource {
+		return b.recomputeView(view, relation.Schema)
 	}
 	layout := cmp.Or(relation.Layout, &ast.Layout{})
 	if def != nil && def.Head().Compiled != nil {
@@ -107,6 +112,18 @@ func (b *Binder) storedRows(written ast.SQLName) *scope {
 		relay.order = b.publicOrder(view, relay.columns)
 	}
 	return b.scanRelay(relay)
+}
+
+// recomputeView binds the query of a view that stores no rows. The view's schema has the names of
+// its columns, which do not depend on the client.
+func (b *Binder) recomputeView(view *ast.CreateView, schema *types.Schema) *scope {
+	s := b.inlineView(view)
+	for i, f := range schemaColumns(schema) {
+		if i < len(s.bindings) {
+			s.bindings[i].name = f.SQLName()
+		}
+	}
+	return s
 }
 
 func schemaColumns(schema *types.Schema) (fields []plan.Field) {

@@ -93,6 +93,9 @@ type Relation struct {
 	Indexes [][]int
 	// Supplied means that the caller has the rows, and can apply no conditions to them.
 	Supplied bool
+	// FromSource is set for a supplied table whose rows are read from its source, and for a view of
+	// such tables, which is replaced by its query.
+	FromSource bool
 	// Layout has the logical types of a supplied relation. It may be nil.
 	Layout *ast.Layout
 	// System is set for a supplied relation of the catalog, whose name may start with its schema.

@@ -104,6 +104,8 @@ func describeAccess(scan *sqlapi.StoredScan) string {
 		})
 	}
 	switch key := scan.Relation.Key; {
+	case scan.Relation.FromSource:
+		return "reads its source"
 	case starts(key) && !slices.ContainsFunc(key, func(field int) bool { return !fixed(field) }):
 		return "key lookup"
 	case starts(key):

@@ -76,6 +76,7 @@ func Kafka() descriptor.Descriptor {
 				{Name: "group", Type: text, Help: "the consumer group; without it, the domain stores the offsets"},
 				{Name: descriptor.Instances, Type: number, Default: "1", Min: 1, Max: 64},
 				{Name: UpsertsOption, Type: descriptor.TypeBool, Help: "set by the SQL compiler"},
+				{Name: BoundedOption, Type: descriptor.TypeBool, Help: "set by ad-hoc queries"},
 			},
 			Metadata: []descriptor.Column{
 				{Name: "topic", Type: descriptor.ColumnString},

@@ -14,6 +14,9 @@ const (
 	// UpsertsOption makes the Kafka source send a record without a value as Tombstone, and a key that is not
 	// UTF-8 in hexadecimal.
 	UpsertsOption = "upserts"
+	// BoundedOption makes a Kafka source without a group read the records that the topic has when it
+	// is opened, and then finish.
+	BoundedOption = "bounded"
 )
 
 // CleanupPolicy is the metadata with the topic's cleanup.policy under UpsertsOption. Otherwise it is empty.

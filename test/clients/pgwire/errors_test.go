@@ -20,6 +20,7 @@ func TestSQLStates(t *testing.T) {
 	c.Run(`CREATE TABLE t (id BIGINT PRIMARY KEY, s TEXT NOT NULL);
 		CREATE VIEW v AS SELECT s, count(*) AS n FROM t GROUP BY s;
 		CREATE TABLE sourced (id BIGINT) FROM FILE 'in.ndjson' FOLLOW DECODE JSON;
+		CREATE VIEW pairs AS SELECT id FROM sourced a JOIN sourced b USING (id);
 		INSERT INTO t VALUES (1, 'a')`)
 	for _, e := range []struct{ state, sql string }{
 		{"42601", "SELEC 1"},
@@ -56,7 +57,7 @@ func TestSQLStates(t *testing.T) {
 		{"3B001", "BEGIN; ROLLBACK TO missing"},
 		{"34000", "FETCH missing"},
 		{"55000", "INSERT INTO sourced VALUES (1)"},
-		{"55000", "SELECT * FROM sourced"},
+		{"55000", "SELECT * FROM pairs"},
 		{"57014", "SET statement_timeout = 50; SUBSCRIBE v"},
 		{"53200", "SELECT lag(repeat('x', 1000) || i) OVER (ORDER BY i) FROM generate_series(1, 50000) g(i)"},
 	} {

@@ -30,3 +30,15 @@ func TestColumnsOfTheNewestObject(t *testing.T) {
 	run("in/", "AVRO", "CREATE EMITTER e FROM t TO S3 s BUCKET 'mock' PREFIX 'out/' COMMIT EACH 1h ENCODE PARQUET")
 	nodes.Contains(t, run("out/", "PARQUET", total), `{"total":7}`)
 }
+
+func TestQueryOfSampledObjects(t *testing.T) {
+	t.Parallel()
+	m := newMock(t)
+	m.put("in/city=oslo/a", "n,m\n1,2\n")
+	m.put("in/city=rome/b", "m,n\n3,4.5\n")
+	s := nodes.NewWorkspace(t).Serve().Dial()
+	s.CreateDomain("d")
+	s.Do("CREATE CLIENT s TYPE S3 CONFIG {" + config(m.URL) + "}")
+	s.Do("CREATE TABLE t (LIKE SOURCE) FROM S3 s BUCKET 'mock' PREFIX 'in/' FOLLOW DECODE CSV")
+	nodes.Contains(t, s.Do("SELECT sum(n) AS n, max(city) AS city FROM t").Text, `{"n":5.5,"city":"rome"}`)
+}

@@ -138,8 +138,7 @@ func TestQueries(t *testing.T) {
 	w.AwaitResponse("d", "DESCRIBE VIEW by_total", "conflicts: 1")
 	session := w.Node.DialDomain("d")
 	for query, want := range map[string]string{
-		"SELECT * FROM t":      "stores no rows",
-		"SELECT * FROM absent": "there is no view",
+		"SELECT * FROM absent":                               "there is no view",
 		"SELECT total * 9223372036854775807 AS big FROM v":   "the column big fails",
 		"SELECT 1 FROM kept WHERE secret = 'x'":              "sensitive column",
 		"SELECT 1 FROM kept ORDER BY leak_sensitive(secret)": "sensitive column",

@@ -1,0 +1,107 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package store
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"io"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/memory"
+
+	"github.com/nervix-go/nervix/host/clock/osclock"
+	"github.com/nervix-go/nervix/host/expr"
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/operator/ingestor"
+	"github.com/nervix-go/nervix/host/operator/runtime"
+	"github.com/nervix-go/nervix/host/query"
+)
+
+// sourceRows implements query.Rows for a table that is read from its source.
+type sourceRows struct {
+	snapshot *snapshot
+	scan     query.Scan
+	route    *model.Route
+	reader   *ingestor.Reader
+	warned   bool
+}
+
+// scanSource opens the source of a table on this node.
+func (n *snapshot) scanSource(ctx context.Context, scan query.Scan) (query.Rows, error) {
+	plan := n.definitions.graph.BoundedIngestor(scan.Relation)
+	if plan == nil {
+		return nil, newError(fault.QueryNotStored,
+			"`"+string(scan.Relation)+"` stores no rows; select from a MATERIALIZED VIEW")
+	}
+	r := &sourceRows{snapshot: n, scan: scan, route: &plan.Routes[0]}
+	var err error
+	r.reader, err = ingestor.OpenReader(ctx, n.store.engine.Sources(), plan, *cmp.Or(scan.Now, &n.now), r.skip)
+	if err != nil {
+		return nil, r.explain(ctx, err)
+	}
+	return r, nil
+}
+
+// skip applies the table's ON MESSAGE ERROR to input that yields no row. It sends no dead letter.
+func (r *sourceRows) skip(reason string) error {
+	switch {
+	case r.route.Policy.Kind == model.PolicyIgnore || r.warned:
+		return nil
+	case r.scan.Warn == nil:
+		return errors.New(reason)
+	}
+	r.warned = true
+	table := string(r.scan.Relation)
+	r.scan.Warn(fault.Warning{
+		Code: fault.SQLIncomplete, Relation: table,
+		Message: "TABLE " + table + " is incomplete: the query has skipped input, such as " + reason,
+	})
+	return nil
+}
+
+// explain turns an error of the reader into that of the query.
+func (r *sourceRows) explain(ctx context.Context, err error) error {
+	switch {
+	case ctx.Err() != nil:
+		return context.Cause(ctx)
+	case r.snapshot.expiry.Left() <= 0:
+		return errSnapshotOld
+	}
+	reason := err.Error()
+	if refusal, ok := errors.AsType[*fault.Error](err); ok {
+		reason = cmp.Or(refusal.Detail, reason)
+	}
+	return query.NewError(fault.QuerySource, "cannot read the source of `"+string(r.scan.Relation)+"`: "+reason,
+		"a query reads the source as it is now, even with FOLLOW; fix the cause, or select from a MATERIALIZED VIEW")
+}
+
+func (r *sourceRows) Next(ctx context.Context) (arrow.RecordBatch, error) {
+	limited, cancel := osclock.WithTimeout(ctx, r.snapshot.expiry.Left())
+	defer cancel()
+	meter := r.snapshot.store.engine.Budget().NewReaderMeter(limited)
+	defer meter.Close()
+	random := func(b []byte) { _, _ = rand.Read(b) } // it never fails
+	bench := runtime.NewWorkbench(expr.NewMeteredScratch(meter), memory.DefaultAllocator, random)
+	rows, err := r.reader.Next(limited, bench)
+	if err != nil {
+		return nil, r.explain(ctx, err)
+	}
+	if rows == nil {
+		return nil, io.EOF
+	}
+	var fields []arrow.Field
+	var columns []arrow.Array
+	for _, name := range r.scan.Fields {
+		i, _ := r.route.Relay.Schema.Index(name)
+		fields = append(fields, rows.Schema().Field(i))
+		columns = append(columns, rows.Column(i))
+	}
+	return array.NewRecordBatch(arrow.NewSchema(fields, nil), columns, rows.NumRows()), nil
+}
+
+func (r *sourceRows) Close() { r.reader.Close() }
