@@ -220,6 +220,9 @@ func (a assembler) addState(from peer.Stream, d *backupfmt.Domain) error {
 	for {
 		var f sectionFrame
 		if err := backupfmt.ReadFrame(from, backupfmt.MaxReplyBytes, &f); err != nil || f.Section == nil {
+			if f.Epochs != nil {
+				d.Epochs = f.Epochs
+			}
 			return cmp.Or(err, errorOf(f.Diagnostics))
 		}
 		if err := a.Add(*f.Section, io.LimitReader(from, int64(f.Section.Size))); err != nil {

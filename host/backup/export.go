@@ -50,6 +50,7 @@ type pinRequest struct {
 type pin struct {
 	domain    *registry.Domain
 	positions []state.StoredPosition
+	epochs    tableEpochs
 	snapshot  *state.Snapshot // nil until pinState
 	claimed   context.CancelFunc
 	// release ends the hold of the store, and reports whether it had lasted until then.
@@ -111,8 +112,12 @@ func (s *Service) pinPositions(ctx context.Context, q pinRequest) (nothing, erro
 	if d, err := s.owned(q.domainAt); err == nil && q.Frozen {
 		s.cfg.Engine.SnapshotLive(ctx, d)
 	}
+	epochs, err := s.publishedEpochs(q.domainAt)
+	if err != nil {
+		return nothing{}, err
+	}
 	unclaimed, claimed := context.WithCancel(s.ctx)
-	p := &pin{positions: s.cfg.Store.Positions(q.Domain), claimed: claimed}
+	p := &pin{positions: s.cfg.Store.Positions(q.Domain), epochs: epochs, claimed: claimed}
 	s.mu.Lock()
 	s.mu.pins[q.ID] = p
 	s.mu.Unlock()
@@ -128,6 +133,7 @@ func (s *Service) pinPositions(ctx context.Context, q pinRequest) (nothing, erro
 // pinState adds a snapshot to a pin, and reports whether the domain was still frozen after that.
 func (s *Service) pinState(ctx context.Context, q pinRequest) (_ operator.Settlement, err error) {
 	var positions []state.StoredPosition
+	var epochs tableEpochs
 	var release func() bool
 	if q.Hold {
 		release = s.hold()
@@ -138,6 +144,10 @@ func (s *Service) pinState(ctx context.Context, q pinRequest) (_ operator.Settle
 		}()
 		// Positions are read again, because they name the streams whose rows the snapshots may have.
 		positions = s.cfg.Store.Positions(q.Domain)
+		epochs, err = s.publishedEpochs(q.domainAt)
+		if err != nil {
+			return operator.Settlement{}, err
+		}
 	}
 	snapshot, err := s.cfg.Store.Snapshot(q.Domain)
 	if err != nil {
@@ -152,7 +162,7 @@ func (s *Service) pinState(ctx context.Context, q pinRequest) (_ operator.Settle
 	} else if err == nil {
 		p.domain, p.snapshot = d, snapshot
 		if q.Hold {
-			p.positions, p.release = positions, release
+			p.positions, p.epochs, p.release = positions, epochs, release
 		}
 	}
 	s.mu.Unlock()
@@ -218,6 +228,8 @@ type sectionFrame struct {
 	Count       uint64            `json:",omitempty"`
 	Diagnostics fault.Diagnostics `json:",omitempty"`
 	Warnings    []string          `json:",omitempty"`
+	// Epochs is set in the last frame from or to the owner of shard 0.
+	Epochs tableEpochs `json:",omitempty"`
 }
 
 // serveExport reads a pinID and claims that pin. It sends the sections once it has read a second frame.
@@ -234,10 +246,12 @@ func (s *Service) serveExport(ctx context.Context, _ peer.Caller, stream peer.St
 	if backupfmt.ReadFrame(stream, backupfmt.MaxRequestBytes, new(nothing)) != nil {
 		return
 	}
+	var epochs tableEpochs
 	if p != nil && p.snapshot != nil {
+		epochs = p.epochs
 		err = (&exporter{ctx: ctx, node: s.cfg.Node, pin: p, to: stream}).run(s.cfg.Engine)
 	}
-	_ = backupfmt.WriteFrame(stream, sectionFrame{Diagnostics: diagnostics(err)})
+	_ = backupfmt.WriteFrame(stream, sectionFrame{Diagnostics: diagnostics(err), Epochs: epochs})
 }
 
 // exporter cuts the state of a pin into sections. It omits superseded state, and what this node holds

@@ -109,9 +109,11 @@ func (im *importer) run(ctx context.Context, from io.Reader) (err error) {
 		im.locations[l.Ref] = l
 	}
 	defer im.closeEntries()
+	var epochs tableEpochs
 	for err == nil {
 		var f sectionFrame
-		if err = backupfmt.ReadFrame(from, backupfmt.MaxRequestBytes, &f); err != nil || f.Section == nil {
+		if err = backupfmt.ReadFrame(from, backupfmt.MaxReplyBytes, &f); err != nil || f.Section == nil {
+			epochs = f.Epochs
 			break
 		}
 		if err = im.await(sectionsInFlight - 1); err == nil {
@@ -120,6 +122,7 @@ func (im *importer) run(ctx context.Context, from io.Reader) (err error) {
 	}
 	if err == nil {
 		im.commitEntries(im.newWrites())
+		err = im.importEpochs(epochs)
 	}
 	if err = cmp.Or(err, im.await(0)); err != nil {
 		return err
@@ -143,6 +146,17 @@ func (im *importer) await(n int) (err error) {
 	return err
 }
 
+// checkAttempt fails unless the import belongs to the committed attempt of its restore.
+func (im *importer) checkAttempt() error {
+	switch d, err := im.owned(im.request.domainAt); {
+	case err != nil:
+		return err
+	case d.Restore.Attempt != im.request.Attempt:
+		return failed(fault.DomainBusy, "another request has continued the restore of domain "+string(d.Name))
+	}
+	return nil
+}
+
 func (im *importer) importSection(s *backupfmt.Section, from io.Reader) error {
 	size := int(min(s.Size, backupfmt.MaxSectionBytes))
 	var content []byte
@@ -155,11 +169,8 @@ func (im *importer) importSection(s *backupfmt.Section, from io.Reader) error {
 	if _, err := io.ReadFull(from, content); err != nil {
 		return err
 	}
-	switch d, err := im.owned(im.request.domainAt); {
-	case err != nil:
+	if err := im.checkAttempt(); err != nil {
 		return err
-	case d.Restore.Attempt != im.request.Attempt:
-		return failed(fault.DomainBusy, "another request has continued the restore of domain "+string(d.Name))
 	}
 	ref := registry.Key(s.Task.Key).In(im.domain.Name)
 	l, found := im.locations[ref]

@@ -337,8 +337,12 @@ func (r *restorer) writeState(ctx context.Context, t *target, attempt ident.Revi
 	owners := d.Owners()
 	warnings := make([][]string, len(owners))
 	err := each(ctx, len(owners), func(ctx context.Context, i int) (err error) {
-		if sections := byOwner[owners[i]]; len(sections) > 0 {
-			warnings[i], err = r.send(ctx, owners[i], request, sections)
+		var epochs tableEpochs
+		if owners[i] == d.Shard(0).Owner() && !r.options.WithoutState {
+			epochs = t.archived.Epochs
+		}
+		if sections := byOwner[owners[i]]; len(sections)+len(epochs) > 0 {
+			warnings[i], err = r.send(ctx, owners[i], request, sections, epochs)
 		}
 		return err
 	})
@@ -348,9 +352,9 @@ func (r *restorer) writeState(ctx context.Context, t *target, attempt ident.Revi
 	return committed.Revision, err
 }
 
-// send has one owner import some sections.
+// send has one owner import some sections and epochs.
 func (r *restorer) send(
-	ctx context.Context, owner ident.Node, request importRequest, sections []int,
+	ctx context.Context, owner ident.Node, request importRequest, sections []int, epochs tableEpochs,
 ) (warnings []string, _ error) {
 	stream, err := r.network.Open(ctx, owner, importOperation)
 	if err != nil {
@@ -371,7 +375,7 @@ func (r *restorer) send(
 			}
 		}
 		if err == nil {
-			err = backupfmt.WriteFrame(stream, sectionFrame{})
+			err = backupfmt.WriteFrame(stream, sectionFrame{Epochs: epochs})
 		}
 		_ = stream.CloseWrite()
 		written <- err

@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"hash/fnv"
 	"slices"
-	"strconv"
 	"strings"
 
+	"github.com/nervix-go/nervix/host/engine/epochstore"
 	"github.com/nervix-go/nervix/host/engine/outline"
 	"github.com/nervix-go/nervix/host/flow/epoch"
 	"github.com/nervix-go/nervix/host/kernel/ident"
@@ -17,7 +17,6 @@ import (
 	"github.com/nervix-go/nervix/host/model/sqlparts"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/operator/runtime"
-	"github.com/nervix-go/nervix/host/registry"
 )
 
 // grouping divides the operators behind the stored views of a topology into epoch groups.
@@ -218,7 +217,7 @@ func (g *grouping) describe(plans []*model.Node, levels map[*model.Node]int, fin
 			op.Shards = append(op.Shards, g.domain.ShardOfTask(task))
 		}
 		if plan.Ref.Kind == ident.KindResultTable {
-			op.Table = recordName(g.domain, plan.Ref.Name)
+			op.Table = epochstore.RecordName(g.domain, plan.Ref.Name)
 			if h := model.PlanOf[model.ResultTable](plan).Handover; h.Export != nil && !h.Retired() {
 				group.EarlyExports[plan.Ref.Name] = h.Export.Relay
 			}
@@ -308,15 +307,4 @@ func followsWatermark(plan *model.Node) bool {
 	default: // the other kinds do not depend on their plan
 		return plan.Ref.Kind == ident.KindWindow
 	}
-}
-
-// recordName returns the name of the epoch record of a result table, or "" if d has no such table. It
-// changes whenever the table's state is discarded.
-func recordName(d *registry.Domain, table ident.Name) string {
-	def := d.Definitions.At(registry.Key{Kind: ident.KindResultTable, Name: table})
-	if def == nil {
-		return ""
-	}
-	generation := max(uint64(def.Created), uint64(def.Cleared), d.PositionEpoch)
-	return string(def.StoredAs()) + "/" + strconv.FormatUint(generation, 10)
 }

@@ -88,7 +88,7 @@ func (e *Engine) storedEpochs(d *registry.Domain, tables []ident.Name) (epochpin
 	records, _, err := epochstore.Load(e.config.Store, d)
 	answer := epochpin.Answer{Snapshot: epoch.Snapshot{}}
 	for _, table := range tables {
-		r := epoch.Resolve(records, recordName(d, table))
+		r := epochstore.LastRecord(records, d, table)
 		answer.Splits += r.Splits
 		if r.Lagging {
 			answer.Lagging = append(answer.Lagging, table)

@@ -91,6 +91,15 @@ type Domain struct {
 	// GroupOffsets is set if the positions of a Kafka ingestor with a consumer group are that group's offsets.
 	// Release 0.3 has at most those from an earlier OFFSET BY DOMAIN.
 	GroupOffsets bool `json:"group_offsets,omitempty"`
+	// Epochs has the result tables that had a readable epoch or were lagging.
+	Epochs map[ident.Name]TableEpoch `json:"epochs,omitempty"`
+}
+
+// TableEpoch is the last epoch of a result table. Its archived state may also have a part of later ones.
+type TableEpoch struct {
+	Published uint64 `json:"published"`
+	// Lagging means that the inputs of the table had published later changes.
+	Lagging bool `json:"lagging,omitempty"`
 }
 
 // Mapping projects UTC onto the time of a paced domain.

@@ -26,6 +26,8 @@ var ring = map[string]int{
 	// The shard lifecycle is pure for the same reason.
 	"host/engine/lifecycle": 2,
 	"host/engine/pauseplan": 2, "host/engine/outline": 2, "host/engine/barrier": 3,
+	// The engine and backups both read the stored epochs.
+	"host/engine/epochstore": 3,
 	// So is the protocol of the channels between nodes.
 	"host/flow/relay/remote/channel": 2, "host/flow/epoch": 2, "host/flow/epoch/driver": 3,
 	// Tracking the inputs of a guest and assembling its outputs is pure.
@@ -193,6 +195,8 @@ var edges = []edge{
 	{"host/backup", "host/control", "the leader locks, pauses and creates domains"},
 	{"host/backup", "host/storage/state", "it reads and writes stored state"},
 	{"host/backup", "host/cluster", "restored state and files reach the other nodes"},
+	{"host/backup", "host/engine/epochstore", "archives have the last epoch of each table"},
+	{"host/engine/epochstore", "host/storage/state", "epochs are stored like positions"},
 	{"host/backup", "host/storage/resource", "archives hold the files of resources"},
 	{"host/storage/checkpoints", "host/storage/state", "where it keeps them"},
 	{"host/operator", "host/flow/lanes", "branches are worked on lanes"},
