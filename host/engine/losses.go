@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
+	"github.com/nervix-go/nervix/host/flow/epoch"
+	"github.com/nervix-go/nervix/host/flow/epoch/driver"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/loss"
 	"github.com/nervix-go/nervix/host/model"
@@ -47,7 +49,7 @@ func (s site) lossRecorder() runtime.LossRecorder {
 	case config.Simulation != nil, config.CommitMarks == nil:
 		return nil
 	case marksItself:
-		return &lossRecorder{x: s.x}
+		return &lossRecorder{x: s.x, epochs: s.epochs}
 	}
 	return &lossRecorder{x: s.x, causePrefix: s.ref.Kind.String() + " " + string(s.ref.Name) + ": "}
 }
@@ -56,6 +58,8 @@ func (s site) lossRecorder() runtime.LossRecorder {
 // get new readers, so the objects to mark are those of the current topology.
 type lossRecorder struct {
 	x *execution
+	// epochs is nil for an NSPL processor.
+	epochs *driver.Port
 	// causePrefix names an NSPL operator in the marks of the views behind it.
 	causePrefix string
 
@@ -76,6 +80,9 @@ func (r *lossRecorder) Record(ref ident.Ref, u loss.Update, durable func()) (wai
 	if u.Cause != "" {
 		u.Cause = r.causePrefix + u.Cause
 	}
+	if u.Op == loss.AddWeights && len(objects) == 1 {
+		u.NextEpoch = r.nextEpoch(ref)
+	}
 	// pending counts the updates to wait for, and this call. So durable runs only if the result is true.
 	var pending atomic.Int32
 	pending.Store(1)
@@ -93,6 +100,26 @@ func (r *lossRecorder) Record(ref ident.Ref, u loss.Update, durable func()) (wai
 		}
 	}
 	return pending.Add(-1) > 0
+}
+
+// nextEpoch returns loss.Update.NextEpoch for the rows that an operator has skipped.
+func (r *lossRecorder) nextEpoch(ref ident.Ref) (next uint64) {
+	if r.epochs == nil {
+		return 0
+	}
+	t, state := r.x.current(), r.epochs.State()
+	plan := t.whole.ByRef[ref]
+	if plan == nil || state == nil || state.Phase == epoch.Unknown {
+		return 0
+	}
+	definitions := t.graph.Catalog()
+	view := definitions.Declared(ref)
+	for _, reader := range t.whole.Downstream([]*model.Node{plan}) {
+		if reader.Ref.Kind == ident.KindResultTable && definitions.Declared(reader.Ref) == view {
+			next = max(next, uint64(state.View(reader.Ref.Name).Published)+1)
+		}
+	}
+	return next
 }
 
 func (r *lossRecorder) objectsOf(ref ident.Ref) []loss.Object {

@@ -58,6 +58,8 @@ type Balance struct {
 	// the last of those retractions. A reader that only appends still lacks these rows.
 	Corrected   Tally          `json:"corrected,omitzero"`
 	CorrectedAt ident.Revision `json:"-"`
+	// NextEpoch is that of the last Update. It means nothing to a restored view.
+	NextEpoch uint64 `json:"-"`
 }
 
 // RowSum summarizes a multiset of rows in constant space. It is zero if they all cancel, and
@@ -87,6 +89,8 @@ type Bucket struct {
 	// told the view to ignore or collect.
 	Open     RowSum `json:"open,omitzero"`
 	Accepted RowSum `json:"accepted,omitzero"`
+	// Unpublished is the weight that Open has gained under Balance.NextEpoch.
+	Unpublished int64 `json:"-"`
 	// Cause and SinceNS describe the first row of Open.
 	Cause   string `json:"cause,omitempty"`
 	SinceNS int64  `json:"since_ns,omitempty"`
@@ -208,10 +212,19 @@ func (b Balance) apply(u Update, nowNS int64) Balance {
 	}
 
 	// Only the net effect counts as a correction. No reader has missed a row that came and went
-	// within one update.
-	b.Buckets = nil
+	// between two epochs of the view, as the intermediate results of a lagging join do.
+	sameEpoch := u.NextEpoch != 0 && u.NextEpoch == b.NextEpoch
+	b.Buckets, b.NextEpoch = nil, u.NextEpoch
 	for i, bucket := range buckets {
-		corrected := before[i].Open.Weight - max(bucket.Open.Weight, 0)
+		published := max(before[i].Open.Weight, 0)
+		if sameEpoch {
+			published -= before[i].Unpublished
+		}
+		bucket.Unpublished = 0
+		if u.NextEpoch != 0 {
+			bucket.Unpublished = max(bucket.Open.Weight-published, 0)
+		}
+		corrected := published - max(bucket.Open.Weight, 0)
 		if corrected > 0 {
 			b.Corrected = b.Corrected.Plus(Tally{
 				SkippedRows: uint64(corrected), Cause: before[i].Cause, SinceNS: before[i].SinceNS,

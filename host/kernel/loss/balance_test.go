@@ -116,3 +116,32 @@ func TestRowsThatFailDuringABackupStayLost(t *testing.T) {
 	// A row that has failed meanwhile and is still bad stays lost too.
 	requireCount(t, before.AtUnknownTimeSince(Balance{}), 1)
 }
+
+func TestOnlyPublishedFailuresCountAsCorrected(t *testing.T) {
+	type change struct {
+		nextEpoch uint64
+		weight    int64
+	}
+	for name, c := range map[string]struct {
+		changes []change
+		want    uint64
+	}{
+		"between two epochs": {[]change{{5, 1}, {5, 2}, {5, -1}, {5, -2}}, 0},
+		"retraction first":   {[]change{{5, -1}, {5, 2}, {5, -1}}, 0},
+		"in a later epoch":   {[]change{{5, 1}, {9, -1}}, 1},
+		"partly published":   {[]change{{5, 1}, {9, 2}, {9, -3}}, 1},
+		"unknown epochs":     {[]change{{0, 1}, {0, -1}}, 1},
+	} {
+		var s sender
+		var m Mark
+		for _, change := range c.changes {
+			u := s.update(1, change.weight)
+			u.NextEpoch = change.nextEpoch
+			m = m.Apply(u, 1)
+		}
+		requireCount(t, m, 0)
+		if got := m.Balance.Corrected.Count(); got != c.want {
+			t.Errorf("%s: %d rows count as corrected, want %d", name, got, c.want)
+		}
+	}
+}

@@ -84,6 +84,9 @@ type Update struct {
 	// failed rows, so that only a retraction without a failed insertion is a loss.
 	Failed   []FailedRows
 	Expected bool
+	// NextEpoch is one more than the last epoch that the view had published when those rows failed, or 0 if
+	// that is unknown. No reader has seen the view between two updates with the same value.
+	NextEpoch uint64
 	// Revision is that of the state to which the update is applied. The registry sets it.
 	Revision ident.Revision
 }

@@ -51,6 +51,9 @@ type tentativeFailures struct {
 	counted map[origin.Origin]bool
 	// failed has all failed rows of the batches.
 	failed []loss.FailedRows
+	// lateRound is set if the first batch arrived during the last drain, and is that round. Such rows come
+	// from a lagging operator, or from a shard that has heard of the next epoch, so they wait for that epoch.
+	lateRound uint64
 	// reported has the batches that wait until so many marks are durable.
 	reported []lineage.Lineage
 	marks    int
@@ -92,7 +95,9 @@ func (t *tentativeFailures) hold(l *lanes.Lane, f *Faults, failures []Failure, s
 	held := tentativeBatch{LineageAnswers: LineageAnswers{Lineage: in.Lineage.Applied()}, faults: *f}
 
 	t.mu.Lock()
+	round := t.drainRound(t.op.Epochs.State())
 	if t.batches == nil {
+		t.lateRound = round
 		t.weights, t.counted = make(map[uint64]int64), make(map[origin.Origin]bool)
 	}
 	for _, failure := range failures {
@@ -111,7 +116,7 @@ func (t *tentativeFailures) hold(l *lanes.Lane, f *Faults, failures []Failure, s
 	t.batches = append(t.batches, held)
 	t.failed = append(t.failed, update.Failed...)
 	t.rows += length
-	full := t.rows >= maxTentativeRows
+	full := t.rows >= maxTentativeRows && (round == 0 || round != t.lateRound)
 	t.mu.Unlock()
 
 	if full {
@@ -130,11 +135,21 @@ func (t *tentativeFailures) update() {
 	if state == nil {
 		return
 	}
-	if holding && state.Phase == epoch.Drain && state.Level == t.op.Epochs.Role().Level {
+	due := holding && state.Round != t.lateRound
+	if due && t.drainRound(state) != 0 {
 		t.op.node.PostHome(t.resolve)
 	}
-	done := !holding && t.marks == 0
-	t.member.Report(epoch.Report{Round: state.Round, Pending: holding, Done: done, Idle: done && state.Phase != epoch.Unknown})
+	done := !due && t.marks == 0
+	idle := done && !holding && state.Phase != epoch.Unknown
+	t.member.Report(epoch.Report{Round: state.Round, Pending: holding, Done: done, Idle: idle})
+}
+
+// drainRound returns the round of a state if that drains the operator, and otherwise 0. state may be nil.
+func (t *tentativeFailures) drainRound(state *epoch.State) uint64 {
+	if state == nil || state.Phase != epoch.Drain || state.Level != t.op.Epochs.Role().Level {
+		return 0
+	}
+	return state.Round
 }
 
 // resolve adds the held rows to the balance of the view, and warns of those that were not retracted.

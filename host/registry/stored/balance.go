@@ -40,7 +40,7 @@ func packBalance(b loss.Balance) *fb.LossBalanceT {
 	buckets := append([]*fb.LossBucketT{}, each(b.Buckets, packBucket)...) // a required list must not be nil
 	return &fb.LossBalanceT{
 		Buckets: buckets, Streams: each(b.Streams, packCountedStream),
-		Corrected: packTally(b.Corrected), CorrectedAt: uint64(b.CorrectedAt),
+		Corrected: packTally(b.Corrected), CorrectedAt: uint64(b.CorrectedAt), NextEpoch: b.NextEpoch,
 	}
 }
 
@@ -50,13 +50,13 @@ func (r *reader) balance(w *fb.LossBalanceT) loss.Balance {
 	}
 	return loss.Balance{
 		Buckets: each(w.Buckets, r.bucket), Streams: each(w.Streams, r.countedStream),
-		Corrected: unpackTally(w.Corrected), CorrectedAt: ident.Revision(w.CorrectedAt),
+		Corrected: unpackTally(w.Corrected), CorrectedAt: ident.Revision(w.CorrectedAt), NextEpoch: w.NextEpoch,
 	}
 }
 
 func packBucket(b loss.Bucket) *fb.LossBucketT {
 	return &fb.LossBucketT{
-		Number: uint32(b.Index) + 1, Cause: b.Cause, SinceNs: b.SinceNS,
+		Number: uint32(b.Index) + 1, Cause: b.Cause, SinceNs: b.SinceNS, Unpublished: b.Unpublished,
 		OpenWeight: b.Open.Weight, OpenChecksum: b.Open.Checksum,
 		AcceptedWeight: b.Accepted.Weight, AcceptedChecksum: b.Accepted.Checksum,
 	}
@@ -67,7 +67,7 @@ func (r *reader) bucket(w *fb.LossBucketT) loss.Bucket {
 		r.fail("a bucket of failed rows whose number is too large")
 	}
 	return loss.Bucket{
-		Index: uint8(w.Number - 1), Cause: w.Cause, SinceNS: w.SinceNs,
+		Index: uint8(w.Number - 1), Cause: w.Cause, SinceNS: w.SinceNs, Unpublished: w.Unpublished,
 		Open:     loss.RowSum{Weight: w.OpenWeight, Checksum: w.OpenChecksum},
 		Accepted: loss.RowSum{Weight: w.AcceptedWeight, Checksum: w.AcceptedChecksum},
 	}

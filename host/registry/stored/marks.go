@@ -21,7 +21,7 @@ func packMarkUpdate(u registry.MarkUpdate) *fb.LossUpdateT {
 	return &fb.LossUpdateT{
 		Origin: packLossObject(u.Origin), Reader: packLossObject(u.Reader), Op: fb.LossOp(u.Op),
 		Kind: fb.LossKind(u.Kind), Count: u.Count, Cause: u.Cause, Ids: u.IDs, Source: u.Source,
-		Failed: each(u.Failed, packFailedRows), Expected: u.Expected,
+		Failed: each(u.Failed, packFailedRows), Expected: u.Expected, NextEpoch: u.NextEpoch,
 	}
 }
 
@@ -32,7 +32,7 @@ func (r *reader) markUpdate(w *fb.LossUpdateT) registry.MarkUpdate {
 	return registry.MarkUpdate{Origin: r.lossObject(w.Origin), Reader: r.lossObject(w.Reader), Update: loss.Update{
 		Op: loss.Op(w.Op), Event: loss.Event{Kind: loss.Kind(w.Kind), Count: w.Count, Cause: w.Cause},
 		IDs: append([]uint64(nil), w.Ids...), Source: w.Source,
-		Failed: each(w.Failed, r.failedRows), Expected: w.Expected,
+		Failed: each(w.Failed, r.failedRows), Expected: w.Expected, NextEpoch: w.NextEpoch,
 	}}
 }
 

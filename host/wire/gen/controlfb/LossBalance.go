@@ -13,6 +13,7 @@ type LossBalanceT struct {
 	Streams     []*LossStreamT `json:"streams"`
 	Corrected   *LossTallyT    `json:"corrected"`
 	CorrectedAt uint64         `json:"corrected_at"`
+	NextEpoch   uint64         `json:"next_epoch"`
 }
 
 func (t *LossBalanceT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
@@ -51,6 +52,7 @@ func (t *LossBalanceT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	LossBalanceAddStreams(builder, streamsOffset)
 	LossBalanceAddCorrected(builder, correctedOffset)
 	LossBalanceAddCorrectedAt(builder, t.CorrectedAt)
+	LossBalanceAddNextEpoch(builder, t.NextEpoch)
 	return LossBalanceEnd(builder)
 }
 
@@ -71,6 +73,7 @@ func (rcv *LossBalance) UnPackTo(t *LossBalanceT) {
 	}
 	t.Corrected = rcv.Corrected(nil).UnPack()
 	t.CorrectedAt = rcv.CorrectedAt()
+	t.NextEpoch = rcv.NextEpoch()
 }
 
 func (rcv *LossBalance) UnPack() *LossBalanceT {
@@ -188,8 +191,20 @@ func (rcv *LossBalance) MutateCorrectedAt(n uint64) bool {
 	return rcv._tab.MutateUint64Slot(10, n)
 }
 
+func (rcv *LossBalance) NextEpoch() uint64 {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(12))
+	if o != 0 {
+		return rcv._tab.GetUint64(o + rcv._tab.Pos)
+	}
+	return 0
+}
+
+func (rcv *LossBalance) MutateNextEpoch(n uint64) bool {
+	return rcv._tab.MutateUint64Slot(12, n)
+}
+
 func LossBalanceStart(builder *flatbuffers.Builder) {
-	builder.StartObject(4)
+	builder.StartObject(5)
 }
 func LossBalanceAddBuckets(builder *flatbuffers.Builder, buckets flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(0, flatbuffers.UOffsetT(buckets), 0)
@@ -208,6 +223,9 @@ func LossBalanceAddCorrected(builder *flatbuffers.Builder, corrected flatbuffers
 }
 func LossBalanceAddCorrectedAt(builder *flatbuffers.Builder, correctedAt uint64) {
 	builder.PrependUint64Slot(3, correctedAt, 0)
+}
+func LossBalanceAddNextEpoch(builder *flatbuffers.Builder, nextEpoch uint64) {
+	builder.PrependUint64Slot(4, nextEpoch, 0)
 }
 func LossBalanceEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

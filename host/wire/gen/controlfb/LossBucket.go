@@ -16,6 +16,7 @@ type LossBucketT struct {
 	AcceptedChecksum uint64 `json:"accepted_checksum"`
 	Cause            string `json:"cause"`
 	SinceNs          int64  `json:"since_ns"`
+	Unpublished      int64  `json:"unpublished"`
 }
 
 func (t *LossBucketT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
@@ -34,6 +35,7 @@ func (t *LossBucketT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	LossBucketAddAcceptedChecksum(builder, t.AcceptedChecksum)
 	LossBucketAddCause(builder, causeOffset)
 	LossBucketAddSinceNs(builder, t.SinceNs)
+	LossBucketAddUnpublished(builder, t.Unpublished)
 	return LossBucketEnd(builder)
 }
 
@@ -45,6 +47,7 @@ func (rcv *LossBucket) UnPackTo(t *LossBucketT) {
 	t.AcceptedChecksum = rcv.AcceptedChecksum()
 	t.Cause = string(rcv.Cause())
 	t.SinceNs = rcv.SinceNs()
+	t.Unpublished = rcv.Unpublished()
 }
 
 func (rcv *LossBucket) UnPack() *LossBucketT {
@@ -171,8 +174,20 @@ func (rcv *LossBucket) MutateSinceNs(n int64) bool {
 	return rcv._tab.MutateInt64Slot(16, n)
 }
 
+func (rcv *LossBucket) Unpublished() int64 {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(18))
+	if o != 0 {
+		return rcv._tab.GetInt64(o + rcv._tab.Pos)
+	}
+	return 0
+}
+
+func (rcv *LossBucket) MutateUnpublished(n int64) bool {
+	return rcv._tab.MutateInt64Slot(18, n)
+}
+
 func LossBucketStart(builder *flatbuffers.Builder) {
-	builder.StartObject(7)
+	builder.StartObject(8)
 }
 func LossBucketAddNumber(builder *flatbuffers.Builder, number uint32) {
 	builder.PrependUint32Slot(0, number, 0)
@@ -194,6 +209,9 @@ func LossBucketAddCause(builder *flatbuffers.Builder, cause flatbuffers.UOffsetT
 }
 func LossBucketAddSinceNs(builder *flatbuffers.Builder, sinceNs int64) {
 	builder.PrependInt64Slot(6, sinceNs, 0)
+}
+func LossBucketAddUnpublished(builder *flatbuffers.Builder, unpublished int64) {
+	builder.PrependInt64Slot(7, unpublished, 0)
 }
 func LossBucketEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

@@ -9,16 +9,17 @@ import (
 )
 
 type LossUpdateT struct {
-	Origin   *LossObjectT `json:"origin"`
-	Reader   *LossObjectT `json:"reader"`
-	Op       LossOp       `json:"op"`
-	Kind     LossKind     `json:"kind"`
-	Count    uint64       `json:"count"`
-	Cause    string       `json:"cause"`
-	Ids      []uint64     `json:"ids"`
-	Source   uint64       `json:"source"`
-	Failed   []*LossRowsT `json:"failed"`
-	Expected bool         `json:"expected"`
+	Origin    *LossObjectT `json:"origin"`
+	Reader    *LossObjectT `json:"reader"`
+	Op        LossOp       `json:"op"`
+	Kind      LossKind     `json:"kind"`
+	Count     uint64       `json:"count"`
+	Cause     string       `json:"cause"`
+	Ids       []uint64     `json:"ids"`
+	Source    uint64       `json:"source"`
+	Failed    []*LossRowsT `json:"failed"`
+	Expected  bool         `json:"expected"`
+	NextEpoch uint64       `json:"next_epoch"`
 }
 
 func (t *LossUpdateT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
@@ -64,6 +65,7 @@ func (t *LossUpdateT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	LossUpdateAddSource(builder, t.Source)
 	LossUpdateAddFailed(builder, failedOffset)
 	LossUpdateAddExpected(builder, t.Expected)
+	LossUpdateAddNextEpoch(builder, t.NextEpoch)
 	return LossUpdateEnd(builder)
 }
 
@@ -88,6 +90,7 @@ func (rcv *LossUpdate) UnPackTo(t *LossUpdateT) {
 		t.Failed[j] = x.UnPack()
 	}
 	t.Expected = rcv.Expected()
+	t.NextEpoch = rcv.NextEpoch()
 }
 
 func (rcv *LossUpdate) UnPack() *LossUpdateT {
@@ -277,8 +280,20 @@ func (rcv *LossUpdate) MutateExpected(n bool) bool {
 	return rcv._tab.MutateBoolSlot(22, n)
 }
 
+func (rcv *LossUpdate) NextEpoch() uint64 {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(24))
+	if o != 0 {
+		return rcv._tab.GetUint64(o + rcv._tab.Pos)
+	}
+	return 0
+}
+
+func (rcv *LossUpdate) MutateNextEpoch(n uint64) bool {
+	return rcv._tab.MutateUint64Slot(24, n)
+}
+
 func LossUpdateStart(builder *flatbuffers.Builder) {
-	builder.StartObject(10)
+	builder.StartObject(11)
 }
 func LossUpdateAddOrigin(builder *flatbuffers.Builder, origin flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(0, flatbuffers.UOffsetT(origin), 0)
@@ -315,6 +330,9 @@ func LossUpdateStartFailedVector(builder *flatbuffers.Builder, numElems int) fla
 }
 func LossUpdateAddExpected(builder *flatbuffers.Builder, expected bool) {
 	builder.PrependBoolSlot(9, expected, false)
+}
+func LossUpdateAddNextEpoch(builder *flatbuffers.Builder, nextEpoch uint64) {
+	builder.PrependUint64Slot(10, nextEpoch, 0)
 }
 func LossUpdateEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

@@ -251,13 +251,14 @@ var Schema = verify.Schema{
 			{Name: "resource_versions", Slot: 8, Kind: verify.KindScalar, Size: 4, Align: 4, ZeroDefault: true},
 			{Name: "versions", Slot: 9, Kind: verify.KindScalar, Size: 4, Align: 4, ZeroDefault: true},
 		}},
-		36: {Name: "LossBalance", Slots: 4, Cost: 112, Fields: []verify.Field{
+		36: {Name: "LossBalance", Slots: 5, Cost: 128, Fields: []verify.Field{
 			{Name: "buckets", Slot: 0, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 37, Rules: verify.Required},
 			{Name: "streams", Slot: 1, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 41},
 			{Name: "corrected", Slot: 2, Kind: verify.KindTable, Ref: 42},
 			{Name: "corrected_at", Slot: 3, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
+			{Name: "next_epoch", Slot: 4, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 		}},
-		37: {Name: "LossBucket", Slots: 7, Cost: 144, Fields: []verify.Field{
+		37: {Name: "LossBucket", Slots: 8, Cost: 160, Fields: []verify.Field{
 			{Name: "number", Slot: 0, Kind: verify.KindScalar, Size: 4, Align: 4, Rules: verify.Nonzero, ZeroDefault: true},
 			{Name: "open_weight", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "open_checksum", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
@@ -265,6 +266,7 @@ var Schema = verify.Schema{
 			{Name: "accepted_checksum", Slot: 4, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "cause", Slot: 5, Kind: verify.KindString},
 			{Name: "since_ns", Slot: 6, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
+			{Name: "unpublished", Slot: 7, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 		}},
 		38: {Name: "LossMark", Slots: 8, Cost: 176, Fields: []verify.Field{
 			{Name: "origin", Slot: 0, Kind: verify.KindTable, Ref: 39, Rules: verify.Required},
@@ -307,7 +309,7 @@ var Schema = verify.Schema{
 			{Name: "source", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "since_ns", Slot: 2, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 		}},
-		44: {Name: "LossUpdate", Slots: 10, Cost: 208, Fields: []verify.Field{
+		44: {Name: "LossUpdate", Slots: 11, Cost: 224, Fields: []verify.Field{
 			{Name: "origin", Slot: 0, Kind: verify.KindTable, Ref: 39, Rules: verify.Required},
 			{Name: "reader", Slot: 1, Kind: verify.KindTable, Ref: 39},
 			{Name: "op", Slot: 2, Kind: verify.KindEnum, Size: 1, Align: 1, Ref: 1},
@@ -318,6 +320,7 @@ var Schema = verify.Schema{
 			{Name: "source", Slot: 7, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "failed", Slot: 8, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 40},
 			{Name: "expected", Slot: 9, Kind: verify.KindBool, Size: 1, Align: 1, ZeroDefault: true},
+			{Name: "next_epoch", Slot: 10, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 		}},
 		45: {Name: "MutateModels", Slots: 13, Cost: 304, Fields: []verify.Field{
 			{Name: "domain", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
