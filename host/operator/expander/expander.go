@@ -62,17 +62,16 @@ func Spec(plan *model.Expander) stateful.Spec {
 		spec.Awaits = &stateful.AwaitedInput{}
 		spec.Violation = plan.Message
 	}
-	spec.Buffers = isBuffer(plan)
-	spec.Commutes = spec.Buffers
+	spec.Commutes = expandsChanges(plan)
+	// The compiler puts an expander without a list or series before a WASM function.
+	spec.Buffers = spec.Commutes && plan.List == model.NoField && plan.Series == nil
 	return spec
 }
 
-// isBuffer reports whether an expander of a view only passes on one weighted input. The compiler puts such
-// an expander before a WASM function.
-func isBuffer(plan *model.Expander) bool {
-	hasClause := plan.List != model.NoField || plan.Series != nil || plan.Condition != model.NoField
+// expandsChanges reports whether an expander of a view has one weighted input, and emits each row by itself.
+func expandsChanges(plan *model.Expander) bool {
 	_, weighted := plan.Result.Index(model.WeightField)
-	return len(plan.Inputs) == 1 && !hasClause && weighted && ast.IsGenerated(plan.Definition)
+	return len(plan.Inputs) == 1 && plan.Condition == model.NoField && weighted && ast.IsGenerated(plan.Definition)
 }
 
 // output is what the machines share.
@@ -138,6 +137,9 @@ func (m *machine) Rows(s *stateful.Step, in *stateful.Input) {
 // emit adds m.row with its next item.
 func (m *machine) emit(s *stateful.Step, b keyed.Branch, eventTime int64, item []byte) {
 	m.emitted++
+	if m.emitted > 1 { // a result for each row is no reason to lag
+		s.Work++
+	}
 	if !m.plan.Ordinal {
 		m.out.Add(s, b, eventTime, 1, m.row, item)
 		return

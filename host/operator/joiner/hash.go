@@ -192,13 +192,19 @@ func (j *hashJoin) joinProbes(s *stateful.Step) (yielded bool) {
 	s.State.Warm()
 	probes := j.probes
 	for len(probes) > 0 && !yielded {
+		cursor := probes[0].cursor
 		complete := j.collect(s, probes)
-		j.matchCandidates(s)
+		tested := j.testCandidates(s)
+		if tested {
+			j.matchCandidates(s)
+		} else {
+			complete = j.rewindRound(probes, cursor)
+		}
 		for i := range complete {
 			j.store(s, &probes[i])
 		}
 		probes = probes[complete:]
-		yielded = s.ShouldYield() || j.visited >= stepPairs
+		yielded = !tested || s.ShouldYield() || j.visited >= stepPairs
 	}
 	for i := range probes {
 		if p := &probes[i]; p.cursor != nil {
@@ -276,9 +282,6 @@ func (j *hashJoin) addCandidate(p *probe, subkey []byte, rows page) {
 func (j *hashJoin) matchCandidates(s *stateful.Step) {
 	j.visited += j.pairs
 	format := j.tables[j.other()].rowFormat
-	if j.pairs == 0 || j.residual != nil && !j.residual.evaluate(s, j.side, format, j.candidates) {
-		return
-	}
 	var stored storedRow
 	pair := 0
 	for i := range j.candidates {

@@ -5,9 +5,11 @@ package joiner
 import (
 	"errors"
 
+	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/bitutil"
 
 	"github.com/nervix-go/nervix/host/expr"
+	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/operator/runtime"
 	"github.com/nervix-go/nervix/host/operator/stateful"
@@ -20,9 +22,22 @@ import (
 type residual struct {
 	program *expr.Program
 	sides   [2]*rowcodec.Decoder
-	// The outcome of the last evaluation. Pairs are numbered in the order of the candidates' rows.
+	// verdicts is the outcome of the last evaluation.
+	verdicts
+	// detached is the round whose evaluation has outlasted its step, or nil.
+	detached *detachedRound
+}
+
+// verdicts is the outcome of an evaluation. Pairs are numbered in the order of the candidates' rows.
+type verdicts struct {
 	mask     []byte
 	failures []runtime.Failure
+}
+
+// pairColumns has the values of each side of some pairs.
+type pairColumns struct {
+	rows  int
+	sides [2][]arrow.Array
 }
 
 // newResidual returns nil if the plan has no residual.
@@ -37,9 +52,11 @@ func newResidual(plan *model.Joiner) *residual {
 	return r
 }
 
-// evaluate tests every row of the candidates against its probe, which is of the given side. It sets
-// s.Err and returns false if a row is malformed.
-func (r *residual) evaluate(s *stateful.Step, side keyed.Table, format rowFormat, candidates []candidate) bool {
+// decode pairs every row of the candidates with its probe, which is of the given side. It sets s.Err if a
+// row is malformed.
+func (r *residual) decode(
+	s *stateful.Step, side keyed.Table, format rowFormat, candidates []candidate,
+) (pairs pairColumns, ok bool) {
 	var stored storedRow
 	for _, c := range candidates {
 		for offset := pageHeader; offset < len(c.page); {
@@ -48,24 +65,31 @@ func (r *residual) evaluate(s *stateful.Step, side keyed.Table, format rowFormat
 			_, storedErr := r.sides[right-side].Append(stored.fields)
 			if probeErr != nil || storedErr != nil {
 				s.Err = errors.Join(probeErr, storedErr)
-				return false
+				return pairs, false
 			}
 		}
 	}
-	s.Bench.BeginRows(r.sides[left].Len(), nil, s.Now)
-	env := &s.Bench.Env
+	pairs.rows = r.sides[left].Len()
+	for i, decoder := range r.sides {
+		pairs.sides[i] = decoder.Finish(s.Bench.Alloc())
+	}
+	return pairs, true
+}
+
+// evaluate replaces the verdicts with those of some pairs, which it releases.
+func (v *verdicts) evaluate(bench *runtime.Workbench, program *expr.Program, pairs pairColumns, now vtime.Logical) {
+	bench.BeginRows(pairs.rows, nil, now)
 	for i, record := range records {
-		env.Columns[record] = r.sides[i].Finish(env.Alloc)
+		bench.Env.Columns[record] = pairs.sides[i]
 	}
 	var failed *expr.Failures
-	r.mask, failed = r.program.EvalMask(env, r.mask)
-	r.failures = runtime.FromPredicate(r.failures[:0], operation, r.program.Reads(), failed)
-	for _, record := range records {
-		for _, column := range env.Columns[record] {
+	v.mask, failed = program.EvalMask(&bench.Env, v.mask)
+	v.failures = runtime.FromPredicate(v.failures[:0], operation, program.Reads(), failed)
+	for _, columns := range pairs.sides {
+		for _, column := range columns {
 			column.Release()
 		}
 	}
-	return true
 }
 
 func (r *residual) holds(pair int) bool { return bitutil.BitIsSet(r.mask, pair) }

@@ -2,7 +2,11 @@
 
 package runtime
 
-import "github.com/nervix-go/nervix/host/expr"
+import (
+	"sync/atomic"
+
+	"github.com/nervix-go/nervix/host/expr"
+)
 
 // Meter is the expr.Meter of a workbench.
 type Meter interface {
@@ -34,3 +38,21 @@ func (w *Workbench) beginBatch() {
 // Interrupted reports whether the meter has interrupted an evaluation, which ends the execution. Rows have
 // then failed without being at fault, so nothing that was computed with the workbench may be stored.
 func (w *Workbench) Interrupted() bool { return w.scratch.Interrupted() }
+
+// CloneCancellable is Clone for evaluations that are also interrupted once cancelled is set. That does not end
+// the execution. It takes effect between two calls of a WASM function, and only if w has a meter.
+func (w *Workbench) CloneCancellable(cancelled *atomic.Bool) *Workbench {
+	c := w.Clone()
+	if c.meter != nil {
+		c.scratch = expr.NewMeteredScratch(cancellableMeter{c.meter, cancelled})
+	}
+	return c
+}
+
+type cancellableMeter struct {
+	Meter
+	cancelled *atomic.Bool
+}
+
+// Continue implements expr.Meter.
+func (m cancellableMeter) Continue() bool { return !m.cancelled.Load() && m.Meter.Continue() }

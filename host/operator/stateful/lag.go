@@ -22,7 +22,7 @@ import (
 type LagLimits struct {
 	// PerEpoch is the work that any epoch may take. Each of its input rows adds PerRow.
 	PerEpoch, PerRow int64
-	// RunnerDelay is how long a Runner may keep an epoch from closing.
+	// RunnerDelay is how long a Runner or a WASM function may keep an epoch from closing.
 	RunnerDelay time.Duration
 }
 
@@ -43,9 +43,11 @@ const (
 )
 
 const (
-	lowDiskReason = "it lags, and has stopped because the disk is nearly full; drop it, or add space"
-	failedReason  = "its state was discarded when the disk was nearly full"
-	lagReason     = "it lags behind its inputs, because a join makes many pairs from each row; check its condition"
+	lowDiskReason   = "it lags, and has stopped because the disk is nearly full; drop it, or add space"
+	failedReason    = "its state was discarded when the disk was nearly full"
+	lagReason       = "it lags behind its inputs, because a join makes many pairs from each row; check its condition"
+	guestJoinReason = "it lags behind its inputs, because a WASM function is slow for the pairs of a join"
+	expanderReason  = "it lags behind its input, because a series or UNNEST makes many rows from each row"
 )
 
 // lagState decides when a unit lags, and how much it must do in an epoch.
@@ -53,7 +55,7 @@ type lagState struct {
 	// work, queued and taken are counted for the open epoch, which the unit first saw at epochAt.
 	work, queued, taken int64
 	epochAt             vtime.Mono
-	// delay is how long that epoch has waited for a Runner.
+	// delay is how long that epoch has waited for a Runner, or for each Evaluation.
 	delay time.Duration
 
 	active, diskLow bool
@@ -82,7 +84,8 @@ func (g *lagState) beginEpoch(now vtime.Mono) {
 // the limit for a current unit allows.
 func (g *lagState) owesWork(limits LagLimits) bool {
 	converging := g.drained && g.backlog <= 0
-	return converging && g.taken < takenPerQueued*g.queued && g.work < limits.PerEpoch
+	withinLimits := g.work < limits.PerEpoch && g.delay <= limits.RunnerDelay
+	return converging && g.taken < takenPerQueued*g.queued && withinLimits
 }
 
 func (o *Operator) lagLimits() LagLimits { return cmp.Or(o.config.LagLimits, DefaultLagLimits) }
@@ -111,10 +114,12 @@ func (u *unit) lags(now vtime.Logical) bool {
 	if u.group.drainedRound == 0 {
 		limits.PerEpoch /= firstEpochDivisor
 	}
-	overworked := slowReader || u.epoch != nil && g.work > limits.PerEpoch+limits.PerRow*u.group.rows
+	slowFunction := slowReader || g.delay > limits.RunnerDelay
+	overworked := slowFunction || u.epoch != nil && g.work > limits.PerEpoch+limits.PerRow*u.group.rows
 	if overworked && (config.MayLag == nil || !config.MayLag()) {
 		overworked, g.work = false, 0
 	}
+	overworked = overworked || u.runner.detached != nil
 	if overworked || config.LagsForever || u.state.Count(tableQueued) > 0 { // the last after a restart
 		g.active, g.since, g.drained, g.batchRows = true, now.NS(), false, 1
 		u.group.changed = true
@@ -143,7 +148,7 @@ func (u *unit) workBehind(l *lanes.Lane, now vtime.Logical) (more bool) {
 	if low := u.op.config.DiskLow != nil && u.op.config.DiskLow(); low != g.diskLow {
 		g.diskLow, u.group.changed = low, true // the next drain reports it
 	}
-	held := u.op.queueHolds.Load() > 0 || g.diskLow
+	held := u.op.queueHolds.Load() > 0 || g.diskLow || u.runner.detached != nil
 	if u.op.config.Spec.Buffers {
 		u.group.exhausted = true
 		return !held && u.sendPortion(l, now)
@@ -170,7 +175,7 @@ func (u *unit) workBehind(l *lanes.Lane, now vtime.Logical) (more bool) {
 }
 
 func (u *unit) endLag() {
-	u.lag.active, u.lag.diskLow, u.lag.work = false, false, 0
+	u.lag.active, u.lag.diskLow, u.lag.work, u.lag.delay = false, false, 0, 0
 	u.group.changed, u.group.exhausted = true, false
 }
 
@@ -181,6 +186,10 @@ func (u *unit) queueLagReason() string {
 		return failedReason
 	case config.Spec.Buffers:
 		return bufferLagReason
+	case u.op.built.Ref.Kind == ident.KindExpander:
+		return expanderReason
+	case u.op.built.CallsGuests:
+		return guestJoinReason
 	}
 	return lagReason
 }
@@ -235,5 +244,8 @@ func (u *unit) applyQueued(l *lanes.Lane, now vtime.Logical) bool {
 	g.taken += taken
 	g.backlog -= taken
 	g.batchRows = min(2*int(taken)+1, maxTakenRows)
+	if u.runner.detached != nil { // a join discards a slow evaluation of several rows
+		g.batchRows = 1
+	}
 	return true
 }

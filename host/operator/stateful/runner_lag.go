@@ -5,6 +5,7 @@ package stateful
 import (
 	"fmt"
 	"runtime/debug"
+	"sync/atomic"
 	"time"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
@@ -44,6 +45,8 @@ type runnerLag struct {
 type userCall struct {
 	done  chan struct{}
 	panic string
+	// cancelled asks an Evaluation to end early. The calls of a Runner ignore it.
+	cancelled atomic.Bool
 }
 
 // returned reports whether the call is over. It passes a panic on, so that it stops only the domain.
@@ -68,7 +71,16 @@ func (s *Step) RunUserCode(f func()) (returned bool) {
 		f()
 		return true
 	}
-	call := &userCall{done: make(chan struct{})}
+	returned = u.runDetachable(new(userCall), u.runnerStepTime(), f)
+	if u.runner.stepEnd.Left() <= 0 {
+		s.Yield()
+	}
+	return returned
+}
+
+// runDetachable starts f as a new call, and detaches that unless it returns within wait.
+func (u *unit) runDetachable(call *userCall, wait time.Duration, f func()) (returned bool) {
+	call.done = make(chan struct{})
 	go func() {
 		defer func() {
 			if cause := recover(); cause != nil {
@@ -80,16 +92,13 @@ func (s *Step) RunUserCode(f func()) (returned bool) {
 		f()
 	}()
 
-	if stepTime := u.runnerStepTime(); stepTime > 0 {
-		alarm := osclock.NewAlarm(stepTime)
+	if wait > 0 {
+		alarm := osclock.NewAlarm(wait)
 		defer alarm.Stop()
 		select {
 		case <-call.done:
 		case <-alarm.C():
 		}
-	}
-	if u.runner.stepEnd.Left() <= 0 {
-		s.Yield()
 	}
 	if !call.returned() {
 		u.runner.detached = call

@@ -47,6 +47,7 @@ func (u *unit) run(l *lanes.Lane, now vtime.Logical, f func(*Step)) {
 	if u.spec.Retain > 0 {
 		s.Expired = u.op.cutoff(now.NS(), int64(u.spec.Retain))
 	}
+	u.allowEvaluations()
 	if err := u.guarded(l, f); err != nil {
 		u.fail(err)
 	}

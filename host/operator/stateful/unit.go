@@ -259,6 +259,7 @@ func (u *unit) Run(l *lanes.Lane) {
 	u.runner.reap()
 	switch {
 	case u.reason != nil && u.runner.detached != nil: // so does the call
+		u.runner.detached.cancelled.Store(true)
 		return
 	case u.reason != nil:
 		u.end(l)

@@ -107,3 +107,51 @@ INSERT INTO t VALUES (-1, 2);`)
 	nodes.Contains(t, s.Do("SELECT n FROM doubled").Text, `{"n":6}`)
 	nodes.Equal(t, strings.Contains(s.Do("DESCRIBE VIEW doubled").Text, "\nincomplete: "), false)
 }
+
+// A join calls the function itself if that reads both sides.
+func TestWritersDoNotWaitForAFunctionInAJoinCondition(t *testing.T) {
+	t.Parallel()
+	_, s := serve(t, filepath.Dir(compileC(t, "testdata/moody.c")), nodes.Options{})
+	s.Do(moody, `CREATE TABLE t (id BIGINT PRIMARY KEY, k BIGINT, x BIGINT);
+CREATE TABLE u (k BIGINT, y BIGINT);
+CREATE VIEW joined AS SELECT sum(id) AS n, count(y) AS matches FROM t LEFT JOIN u ON t.k = u.k AND moody(x * y) > 2;
+START;
+INSERT INTO u VALUES (1, 1);
+INSERT INTO t SELECT i, 1, -2 FROM range(1, 20000) r(i);
+INSERT INTO t VALUES (0, 1, 1), (-1, 1, 2), (-2, 2, 2);`)
+	nodes.Contains(t, s.Do("SELECT status, detail FROM nervix.relations").Text, "lagging", "a WASM function is slow")
+	s.Do("DELETE FROM t WHERE x < 0")
+	nodes.Contains(t, s.Do("SELECT * FROM joined").Text, `{"n":-3,"matches":1}`)
+	nodes.Equal(t, strings.Contains(s.Do("DESCRIBE VIEW joined").Text, "\nincomplete: "), false)
+
+	// A drop interrupts the pairs of one row.
+	s.Do("INSERT INTO t SELECT i, 3, -2 FROM range(1, 20000) r(i);", "INSERT INTO u VALUES (3, 1);", "DROP VIEW joined")
+}
+
+// Most rounds of these joins outlast their steps. The key 0 has several rounds for each row.
+func TestJoinsWithASlowConditionEqualTheirQueries(t *testing.T) {
+	soak.Only(t, "spends several seconds in a function")
+	_, s := serve(t, filepath.Dir(compileC(t, "testdata/costly.c")), nodes.Options{})
+	s.Do(costly, "CREATE TABLE t (k BIGINT, x BIGINT);", "CREATE TABLE u (k BIGINT, y BIGINT);", "START;")
+	const on = "t.k = u.k AND costly(20000 + x + y) % 3 = 0"
+	queries := []string{
+		"SELECT count(*) AS n, sum(x * y) AS s FROM t JOIN u ON " + on,
+		"SELECT count(*) AS n, sum(x) AS l, sum(y) AS r FROM t FULL JOIN u ON " + on,
+		"SELECT sum(x) AS s FROM t WHERE EXISTS (SELECT 1 FROM u WHERE " + on + ")",
+		"SELECT sum(y) AS s FROM u WHERE NOT EXISTS (SELECT 1 FROM t WHERE " + on + ")",
+	}
+	for i, query := range queries {
+		s.Do("CREATE VIEW v" + strconv.Itoa(i) + " AS " + query)
+	}
+	for _, change := range []string{
+		"INSERT INTO u SELECT CASE WHEN i < 4500 THEN 0 ELSE i % 90 END, i FROM range(5000) r(i)",
+		"INSERT INTO t SELECT nullif(i % 150, 7), i FROM range(300) r(i);\nDELETE FROM u WHERE y % 5 = 0;",
+		"UPDATE t SET x = x + 1;\nSTOP;\nSTART;\nUPDATE u SET y = y / 2;",
+	} {
+		s.Do(change)
+		for i, query := range queries {
+			want := s.Do(strings.Replace(query, "costly", "", 1)).Text
+			nodes.Equal(t, s.Do("SELECT * FROM v"+strconv.Itoa(i)).Text, want)
+		}
+	}
+}

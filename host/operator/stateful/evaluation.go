@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package stateful
+
+import (
+	"github.com/nervix-go/nervix/host/clock/osclock"
+	"github.com/nervix-go/nervix/host/operator/runtime"
+)
+
+// An Evaluation computes an expression with WASM functions for a machine with Spec.Commutes.
+//
+// The evaluations of one epoch may take LagLimits.RunnerDelay. One that takes longer is detached from its
+// step, and the unit lags. It then queues its input, and gives the machine no rows or timers until the
+// evaluation has ended.
+type Evaluation struct {
+	call  userCall
+	bench *runtime.Workbench
+}
+
+// MayDetach reports whether the machine may call Evaluate.
+func (s *Step) MayDetach() bool { return s.detacher != nil }
+
+// Evaluate calls f on another goroutine, so f must use neither the Step nor the machine. If complete is
+// false, the machine must suspend its work and end the step.
+func (s *Step) Evaluate(f func(*runtime.Workbench)) (e *Evaluation, complete bool) {
+	u := s.detacher
+	wait := u.op.lagLimits().RunnerDelay - u.lag.delay
+	if u.lag.active {
+		wait = u.runnerStepTime()
+	}
+	e = new(Evaluation)
+	e.bench = s.Bench.CloneCancellable(&e.call.cancelled)
+	began := osclock.Mono()
+	returned := u.runDetachable(&e.call, wait, func() {
+		defer e.bench.End()
+		f(e.bench)
+	})
+	u.lag.delay += osclock.Mono().Sub(began)
+	complete = returned && e.Complete()
+	if !complete {
+		s.Yield()
+	}
+	return e, complete
+}
+
+// Complete reports whether the evaluation has ended without being interrupted. Only then are its results valid.
+func (e *Evaluation) Complete() bool { return e.call.returned() && !e.bench.Interrupted() }
+
+// Cancel interrupts the evaluation after its current call of a function. It does not wait.
+func (e *Evaluation) Cancel() { e.call.cancelled.Store(true) }
+
+// allowEvaluations sets the result of Step.MayDetach for a machine that is no Runner.
+func (u *unit) allowEvaluations() {
+	mayLag := u.op.config.MayLag
+	if u.spec.Commutes && u.op.built.CallsGuests && u.epoch != nil && mayLag != nil && mayLag() {
+		u.step.detacher = u
+	}
+}
