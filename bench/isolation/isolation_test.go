@@ -20,6 +20,7 @@ var (
 	duration = flag.Duration("duration", 30*time.Second, "least time for which the application runs")
 	rows     = flag.Int("rows", 10_000_000, "rows of the rebuild, the bulk load and the backup")
 	joinRows = flag.Int("join-rows", 100_000, "rows on each side of the cross join")
+	viewMiB  = flag.Float64("view-mib", 1024, "disk space that the runaway view takes before it is dropped")
 )
 
 const connections = 8
