@@ -87,6 +87,10 @@ type Config struct {
 	// Monotonic, if set, returns the reading of a monotonic clock with any origin. It provides
 	// DomainClock.TickArrived, and runs under the same lock as ClockNews.
 	Monotonic func() time.Duration
+	// Waiting, if set, is called when a statement has waited a few seconds for a view that is loading or
+	// lagging. cause names the view and the reason. Calls may be concurrent, must return promptly, and must
+	// not call the client.
+	Waiting func(cause string)
 	// Guard, if set, wraps each goroutine of the client.
 	Guard Guard
 

@@ -114,3 +114,14 @@ func (e *Error) Unwrap() []error {
 func failure(kind error, detail string, cause error) *Error {
 	return &Error{Kind: kind, Detail: detail, Cause: cause}
 }
+
+// addWait adds what the failed statement has waited for, unless cause is empty.
+func (e *Error) addWait(cause string) {
+	if cause == "" {
+		return
+	}
+	if e.Detail != "" {
+		e.Detail += "; "
+	}
+	e.Detail += "the statement waited for " + cause
+}

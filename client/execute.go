@@ -73,6 +73,7 @@ func (x *execution) execute(ctx context.Context) (Outcome, error) {
 	out, failed := x.run(ctx)
 	if failed != nil {
 		failed.Reference = x.reference
+		failed.addWait(x.waitCause)
 		return Outcome{}, failed
 	}
 	return out, nil
@@ -92,6 +93,8 @@ type execution struct {
 	repeats bool
 	// doubt is set if the node may have admitted an attempt.
 	doubt bool
+	// waitCause is what an attempt has waited for, or empty.
+	waitCause string
 	// unknown is the last outcome with the disposition Unknown.
 	unknown *Outcome
 	// returned has the rows of the last reply, or is nil.
@@ -140,6 +143,7 @@ func (x *execution) attempt(ctx context.Context) (out Outcome, failed *Error, ag
 	}
 	got := s.roundTrip(ctx, timeout, orderedLane, body)
 	x.doubt = x.doubt || got.doubt
+	x.waitCause = cmp.Or(got.waitCause, x.waitCause)
 	switch reply := got.reply.(type) {
 	case wire.CommandOutcome:
 		return x.outcome(s, reply)

@@ -20,14 +20,16 @@ type result struct {
 	failed *Error
 	// doubt is set if the node may have admitted the request.
 	doubt bool
+	// waitCause is what the request last waited for, or empty.
+	waitCause string
 }
 
 // roundTrip sends one request and waits up to bound for its reply. If that time passes, the session
 // is considered dead and is ended. A reply that has already arrived takes precedence over an
 // expired deadline.
-func (s *session) roundTrip(ctx context.Context, bound time.Duration, lane int, body wire.ClientBody) result {
+func (s *session) roundTrip(ctx context.Context, bound time.Duration, lane int, body wire.ClientBody) (r result) {
 	id, waiter := s.register()
-	defer s.forget(id)
+	defer func() { r.waitCause = s.forget(id) }()
 	frameLimit := min(s.frameLimit, int(s.node.FrameLimit))
 	frame, err := wire.EncodeClient(wire.ClientFrame{RequestID: id, Body: body}, frameLimit)
 	if err != nil {
@@ -114,9 +116,25 @@ func (s *session) giveUp(ctx context.Context, lane int, id uint64, waiter chan w
 	}
 }
 
-// forget unregisters a request. A later reply is ignored.
-func (s *session) forget(id uint64) {
+// forget unregisters a request, and returns what it has waited for. A later reply is ignored.
+func (s *session) forget(id uint64) (waitCause string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	waitCause = s.mu.waitCauses[id]
+	delete(s.mu.waitCauses, id)
 	delete(s.mu.waiters, id)
+	return waitCause
+}
+
+// noteWait records why a request has no reply yet, unless its caller has given up.
+func (s *session) noteWait(id uint64, cause string) {
+	s.mu.Lock()
+	_, pending := s.mu.waiters[id]
+	if pending {
+		s.mu.waitCauses[id] = cause
+	}
+	s.mu.Unlock()
+	if pending && s.notifyWait != nil {
+		s.notifyWait(cause)
+	}
 }

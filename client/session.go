@@ -42,6 +42,8 @@ type session struct {
 	requestTimeout, keepAlive time.Duration
 	cancelWait                time.Duration
 	guard                     Guard
+	// notifyWait is Config.Waiting.
+	notifyWait func(cause string)
 	// clocks sees each frame before any caller does, and is notified when the session ends.
 	clocks  listener
 	node    wire.HelloReply
@@ -57,11 +59,12 @@ type session struct {
 	over chan struct{}
 	mu   struct {
 		sync.Mutex
-		why      *Error
-		next     uint64
-		waiters  map[uint64]chan wire.ServerBody
-		ending   *Error          // the node's reason for ending the session
-		greeting wire.HelloReply // the newest
+		why        *Error
+		next       uint64
+		waiters    map[uint64]chan wire.ServerBody
+		waitCauses map[uint64]string // from wire.Waiting, by request
+		ending     *Error            // the node's reason for ending the session
+		greeting   wire.HelloReply   // the newest
 	}
 	work sync.WaitGroup // readers, writers, the closer
 	once sync.Once
@@ -79,6 +82,8 @@ func newSession(conn *quic.Conn, tr *quic.Transport, socket net.PacketConn, c Co
 	s := &session{conn: conn, transport: tr, socket: socket, frameLimit: c.FrameLimit, requestTimeout: c.RequestTimeout, keepAlive: c.KeepAlive, clocks: clocks,
 		cancelWait: c.CancelWait, guard: c.Guard, over: make(chan struct{}), asked: make(chan struct{}, 1),
 		welcome: make(chan wire.HelloReply, 1), out: [2]chan []byte{make(chan []byte), make(chan []byte)}}
+	s.notifyWait = c.Waiting
+	s.mu.waitCauses = make(map[uint64]string)
 	s.mu.waiters = make(map[uint64]chan wire.ServerBody)
 	return s
 }
@@ -145,6 +150,8 @@ func (s *session) read(stream *quic.Stream) {
 func (s *session) route(f wire.ServerFrame) {
 	switch body := f.Body.(type) {
 	case wire.Keepalive:
+	case wire.Waiting:
+		s.noteWait(f.RequestID, body.Cause)
 	case wire.HelloReply:
 		s.mu.Lock()
 		s.mu.greeting = body

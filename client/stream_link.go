@@ -113,7 +113,7 @@ func (l *link) handshake(open []byte) *Error {
 	if _, err := l.quic.Write(wire.AppendFrame(nil, open)); err != nil {
 		return linkLost(err)
 	}
-	body, failed := l.readFrame()
+	body, failed := l.readFirstFrame()
 	if failed != nil {
 		return failed
 	}
@@ -130,6 +130,26 @@ func (l *link) handshake(open []byte) *Error {
 		return nil
 	}
 	return unexpectedFrame()
+}
+
+// readFirstFrame returns the first frame that is not wire.Waiting.
+func (l *link) readFirstFrame() (wire.RowsServerBody, *Error) {
+	var cause string
+	for {
+		body, failed := l.readFrame()
+		if failed != nil {
+			failed.addWait(cause)
+			return nil, failed
+		}
+		waiting, ok := body.(wire.Waiting)
+		if !ok {
+			return body, nil
+		}
+		cause = waiting.Cause
+		if notify := l.owner.client.config.Waiting; notify != nil {
+			notify(cause)
+		}
+	}
 }
 
 func unexpectedFrame() *Error {

@@ -67,7 +67,9 @@ func (e *Engine) answerPin(ctx context.Context, q epochpin.Query) (epochpin.Answ
 	}
 	optional := func(table ident.Name) bool { return slices.Contains(q.Optional, table) }
 	cause := service.LoadingCause(slices.DeleteFunc(slices.Clone(q.Tables), optional))
-	return epochpin.Answer{Loading: true, Cause: cause.Reason, Blocked: cause.Blocked}, nil
+	return epochpin.Answer{
+		Loading: true, Cause: cause.Reason, Blocked: cause.Blocked, Behind: cause.LaggingSince != 0,
+	}, nil
 }
 
 // mayServe reports whether a reader may use the epochs that were pinned for some tables.

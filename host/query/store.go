@@ -18,7 +18,8 @@ import (
 // A Store reads the stored rows of tables and views from their owners. It checks no privileges and
 // masks no values. It is safe for concurrent use.
 type Store interface {
-	// Snapshot pins the newest epochs of the relations. It waits for those that are loading or lagging.
+	// Snapshot pins the newest epochs of the relations. It waits for those that are loading or lagging,
+	// and calls waits.Report after a few seconds.
 	Snapshot(ctx context.Context, d *registry.Domain, relations []ident.Name, options ReadOptions) (Snapshot, error)
 	// SnapshotDomain pins all relations, but waits only for the needed ones while they are loading. A scan
 	// of another that was loading fails with fault.QueryInterrupted.
@@ -87,6 +88,7 @@ type ReadOptions struct {
 	Eventual bool
 	// Stale reads the last epoch of a view that is loading or lagging, if it has had one.
 	Stale bool
-	// Waiting, if set, gets the cause once the snapshot has waited for a few seconds.
-	Waiting func(cause string)
+	// BeforeRetry means that the caller's transaction has failed, and waits only so that its retry succeeds.
+	// Such a wait is not reported, and a lag ends it with fault.QueryInterrupted after a few seconds.
+	BeforeRetry bool
 }

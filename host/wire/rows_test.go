@@ -45,6 +45,7 @@ func rowsServerFrames() []wire.RowsServerBody {
 		wire.RowsAnswered{First: 1, Count: 2, Attempt: 3, Stale: true},
 		wire.RowsWarnings{Warnings: []fault.Warning{{Code: fault.SQLIncomplete, Relation: "v", Message: "1 skipped row"}}},
 		wire.RowsWarnings{},
+		wire.Waiting{Cause: "VIEW v: it lags"},
 		wire.RowsEnded{Code: "session.lost", Text: "moved", Hint: "wait", Retry: true},
 	}
 }

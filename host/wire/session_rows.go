@@ -84,8 +84,8 @@ func (k RowsKind) Withholds() bool { return k == RowsSubscription || k == RowsQu
 // RowsClientBody is one of RowsOpen, RowsGrant, RowsBatch, RowsAnswer and RowsCommit.
 type RowsClientBody interface{ rowsClientBody() }
 
-// RowsServerBody is one of RowsOpened, RowsData, RowsOutcome, RowsDelivery, RowsAnswered, RowsWarnings
-// and RowsEnded.
+// RowsServerBody is one of RowsOpened, RowsData, RowsOutcome, RowsDelivery, RowsAnswered, RowsWarnings,
+// Waiting and RowsEnded.
 type RowsServerBody interface{ rowsServerBody() }
 
 // RowsOpen is the first frame of a row stream.

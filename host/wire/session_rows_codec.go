@@ -79,6 +79,8 @@ func EncodeRowsServer(body RowsServerBody) ([]byte, error) {
 		t.Type = sessionfb.RowsServerBodyRowsOpened
 		t.Value = &sessionfb.RowsOpenedT{Fields: packFields(b.Fields), KeyFields: packFields(b.KeyFields), Relay: b.Relay,
 			Generation: b.Generation, Window: b.Window, Credit: b.Credit, Warnings: packWarnings(b.Warnings)}
+	case Waiting:
+		t.Type, t.Value = sessionfb.RowsServerBodyWaiting, &sessionfb.WaitingT{Cause: b.Cause}
 	case RowsWarnings:
 		t.Type, t.Value = sessionfb.RowsServerBodyRowsWarnings, &sessionfb.RowsWarningsT{Warnings: packWarnings(b.Warnings)}
 	case RowsData:
@@ -119,6 +121,8 @@ func DecodeRowsServer(frame []byte) (body RowsServerBody, err error) {
 		}
 		body = RowsOpened{Fields: fields, KeyFields: keyFields, Relay: t.Relay, Generation: t.Generation, Window: t.Window,
 			Credit: t.Credit, Warnings: unpackWarnings(t.Warnings)}
+	case *sessionfb.WaitingT:
+		body = Waiting{Cause: t.Cause}
 	case *sessionfb.RowsWarningsT:
 		body = RowsWarnings{Warnings: unpackWarnings(t.Warnings)}
 	case *sessionfb.RowsDataT:

@@ -52,6 +52,8 @@ func serverObject(body ServerBody, limit int) (t sessionfb.ServerBodyT, size int
 		t.Value = &sessionfb.SessionEndingT{Reason: new(sessionfb.EndingReason(b.Reason)), Text: clean(b.Text), TimeLeftMs: b.TimeLeftMillis}
 	case Keepalive:
 		t.Type, t.Value = sessionfb.ServerBodyKeepalive, &sessionfb.KeepaliveT{}
+	case Waiting:
+		t.Type, t.Value = sessionfb.ServerBodyWaiting, &sessionfb.WaitingT{Cause: clean(b.Cause)}
 	case QueryReply:
 		size, t.Type, t.Value = len(b.JSON), sessionfb.ServerBodyQueryReply, &sessionfb.QueryReplyT{Json: b.JSON}
 	default:
@@ -116,6 +118,8 @@ func serverBody(kind sessionfb.ServerBody, tab flatbuffers.Table) (ServerBody, e
 		return SessionEnding{Reason: EndingReason(*t.Reason), Text: t.Text, TimeLeftMillis: t.TimeLeftMs}, nil
 	case *sessionfb.KeepaliveT:
 		return Keepalive{}, nil
+	case *sessionfb.WaitingT:
+		return Waiting{Cause: t.Cause}, nil
 	case *sessionfb.QueryReplyT:
 		return QueryReply{JSON: t.Json}, nil
 	default:

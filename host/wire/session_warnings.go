@@ -16,6 +16,12 @@ type RowsWarnings struct{ Warnings []fault.Warning }
 
 func (RowsWarnings) rowsServerBody() {}
 
+// Waiting says why a command has no reply yet, or why a row stream is not open yet. It needs AcceptsWarnings.
+type Waiting struct{ Cause string }
+
+func (Waiting) serverBody()     {}
+func (Waiting) rowsServerBody() {}
+
 func packWarnings(list []fault.Warning) []*sessionfb.WarningT {
 	return packed(list, func(w fault.Warning) *sessionfb.WarningT {
 		return &sessionfb.WarningT{Code: string(w.Code), Relation: clean(w.Relation), Message: clean(w.Message)}

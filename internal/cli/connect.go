@@ -6,9 +6,11 @@ import (
 	"context"
 	"crypto/x509"
 	"errors"
+	"fmt"
 
 	"github.com/nervix-go/nervix/client"
 	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/plain"
 )
 
 // Connect opens a session with the context file. The caller closes it. Errors have an exit code.
@@ -17,7 +19,14 @@ func Connect(ctx context.Context, t Terminal, o Options) (*client.Client, error)
 	if err != nil {
 		return nil, BadContext(err)
 	}
-	return Dial(ctx, path, c)
+	return DialWithNotes(ctx, t, path, c)
+}
+
+// DialWithNotes is Dial for a session that says on standard error why a statement waits.
+func DialWithNotes(ctx context.Context, t Terminal, path string, c client.Context) (*client.Client, error) {
+	config := c.Config()
+	config.Waiting = func(cause string) { fmt.Fprintln(t.Err, "note: the statement waits for", plain.Line(cause)) }
+	return DialConfig(ctx, path, config)
 }
 
 // Dial opens a session with the context that was read from path. A command that needs the context twice

@@ -17,6 +17,7 @@ import (
 	"github.com/nervix-go/nervix/host/flow/epoch/driver"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/waits"
 	"github.com/nervix-go/nervix/host/query"
 	"github.com/nervix-go/nervix/host/registry"
 )
@@ -63,6 +64,8 @@ type Answer struct {
 	Cause   string `json:",omitempty"`
 	// Blocked means that Cause is a fault rather than work in progress.
 	Blocked bool `json:",omitempty"`
+	// Behind means that Cause is a lag, which may never end.
+	Behind bool `json:",omitempty"`
 }
 
 // omitLagging keeps a transactional read from seeing a view that cannot catch up. It fails unless all such
@@ -130,7 +133,13 @@ func (c *Client) Pin(
 	}
 	q := Query{Domain: d.Name, Model: d.Model, ID: driver.PinID(rand.Uint64()), Tables: tables, Optional: optional}
 	q.Stale = options.Stale
-	waits := 0
+	var cause string
+	attempts, reported := 0, false
+	defer func() {
+		if reported {
+			waits.Report(ctx, "")
+		}
+	}()
 	node := d.Shard(0).Owner()
 	release = func() { c.unpin(pinHolder{node, q.Domain}, q.ID) }
 	retry := osclock.Backoff{Min: time.Millisecond, Max: Wait / 4}
@@ -148,13 +157,18 @@ func (c *Client) Pin(
 		case faultDeadline.Left() <= 0:
 			return Answer{}, nil, barrier.Busy(domainRef(d.Name), "a view of the query cannot catch up because of "+
 				answer.Cause+"; SET consistency = stale reads its last result")
+		case options.BeforeRetry && answer.Behind && attempts+1 >= waitsBeforeNotice:
+			return Answer{}, nil, query.NewError(fault.QueryInterrupted,
+				"a view has skipped the epoch of the transaction because of "+answer.Cause,
+				"run the transaction again; if its first query reads the view, it waits for the view")
 		case err == nil:
 			deadline = osclock.After(c.config.Timeout)
 			retry.Reset()
-			waits++
-			if waits >= waitsBeforeNotice && options.Waiting != nil && answer.Cause != "" {
-				options.Waiting(answer.Cause)
-				options.Waiting = nil
+			attempts++
+			cause = answer.Cause
+			if attempts >= waitsBeforeNotice && cause != "" && !reported && !options.BeforeRetry {
+				waits.Report(ctx, cause)
+				reported = true
 			}
 		case deadline.Left() <= 0:
 			return Answer{}, nil, barrier.Busy(domainRef(d.Name),
@@ -162,12 +176,23 @@ func (c *Client) Pin(
 		}
 		if err := osclock.Wait(ctx, retry.Next()); err != nil {
 			release()
-			return Answer{}, nil, err
+			return Answer{}, nil, explainCancel(ctx, err, cause)
 		}
 		if newest := c.config.Committed(d.Name); newest != nil {
 			node = newest.Shard(0).Owner()
 		}
 	}
+}
+
+// explainCancel adds the cause of a wait to the error of a statement that was cancelled or has timed out.
+// It returns err if ctx has ended for another reason.
+func explainCancel(ctx context.Context, err error, cause string) error {
+	ended, ok := context.Cause(ctx).(*query.Error)
+	if !ok || cause == "" || ended.Diagnostics[0].Code != fault.QueryCancelled {
+		return err
+	}
+	return query.NewError(fault.QueryCancelled, ended.Diagnostics[0].Message+" while it waited for "+cause,
+		"SET consistency = stale reads the last result of the view, if it has had one")
 }
 
 func domainRef(name ident.Domain) ident.Ref { return ident.Ref{Kind: ident.KindDomain, Name: name} }

@@ -372,7 +372,7 @@ func (p *planned) change(ctx context.Context, call query.Call) (query.Result, er
 	call = s.withWriteLimits(call)
 	if call.Last && !t.explicit && !t.hasWrites() && t.snapshot == nil && len(t.queued) == 0 {
 		defer s.releaseWrites()
-		return write.Autocommit(ctx, p.write, s.config.Store, waitingLog{s}, call)
+		return write.Autocommit(s.reportingWaits(ctx), p.write, s.config.Store, waitingLog{s}, call)
 	}
 	sources := p.write.Sources()
 	pin, err := s.pinEpochs(ctx, p.revision, write.WithWritable(p.write.Relations(), sources), false)

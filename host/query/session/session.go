@@ -121,9 +121,8 @@ type session struct {
 	ownerTag     string
 	ownsObjects  bool
 	stagedTables int
-	// onWait is reportWait, which is allocated only once, and sets waiting.
-	onWait  func(cause string)
-	waiting bool
+	// onWait is reportWait, which is allocated only once.
+	onWait func(cause string)
 	// isInternal means that no client has sent its statements. They can use the objects of any session.
 	isInternal bool
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
+	"github.com/nervix-go/nervix/host/kernel/waits"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/query"
 	"github.com/nervix-go/nervix/host/query/write"
@@ -53,19 +54,12 @@ func (s *session) pinEpochs(
 	if pin := cmp.Or(t.snapshot, t.locked); pin != nil {
 		return pin.share(), nil
 	}
+	ctx = s.reportingWaits(ctx)
 	if !s.keepsSnapshot() {
-		if s.onWait == nil {
-			s.onWait = s.reportWait
-		}
 		snapshot, err := s.config.Store.Snapshot(ctx, at.domain, relations, query.ReadOptions{
 			Eventual: relaxed && s.settings.eventual,
 			Stale:    relaxed && s.settings.stale,
-			Waiting:  s.onWait,
 		})
-		if s.waiting {
-			s.waiting = false
-			s.config.Activity.SetWaiting(s.options.ProcessID, "")
-		}
 		if err == nil {
 			err = s.releaseIfPrepared(snapshot, at, relations)
 		}
@@ -82,10 +76,20 @@ func (s *session) pinEpochs(
 	return t.snapshot.share(), nil
 }
 
+// reportingWaits returns a context in which a long wait for a view sends a notice, and shows in
+// pg_stat_activity.
+func (s *session) reportingWaits(ctx context.Context) context.Context {
+	if s.onWait == nil {
+		s.onWait = s.reportWait
+	}
+	return waits.WithListener(ctx, s.onWait)
+}
+
 func (s *session) reportWait(cause string) {
-	s.waiting = true
 	s.config.Activity.SetWaiting(s.options.ProcessID, cause)
-	s.notice("", "the statement waits for "+cause)
+	if cause != "" && s.options.Postgres { // the native protocol has a listener of its own
+		s.notice("", "the statement waits for "+cause)
+	}
 }
 
 // releaseIfPrepared fails if a new snapshot may have the writes of a transaction, but not its definitions.

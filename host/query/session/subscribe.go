@@ -62,7 +62,7 @@ func (p *planned) subscribe(ctx context.Context, arguments query.Arguments) (que
 			return nil, err
 		}
 	}
-	rows, err := p.subscription.Start(ctx, store, p.revision.domain, arguments)
+	rows, err := p.subscription.Start(s.reportingWaits(ctx), store, p.revision.domain, arguments)
 	if err != nil {
 		return nil, err
 	}

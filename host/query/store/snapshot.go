@@ -146,13 +146,13 @@ func (n *snapshot) Scan(ctx context.Context, scan query.Scan) (query.Rows, error
 // failLoading returns the error for a relation that SnapshotDomain has omitted. It first waits until that has
 // loaded, so that a retry of the transaction succeeds.
 func (n *snapshot) failLoading(ctx context.Context, r *relation) error {
-	later, err := n.store.Snapshot(ctx, n.domain, []ident.Name{r.name}, query.ReadOptions{})
+	later, err := n.store.Snapshot(ctx, n.domain, []ident.Name{r.name}, query.ReadOptions{BeforeRetry: true})
 	if err != nil {
 		return err
 	}
 	later.Release()
 	return newError(fault.QueryInterrupted,
-		"`"+string(r.name)+"` was loading when the transaction began; run the transaction again")
+		"`"+string(r.name)+"` was loading or lagging when the transaction began; run the transaction again")
 }
 
 // newRequest returns a request without an epoch or subtasks.

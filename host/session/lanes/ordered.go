@@ -8,6 +8,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/waits"
 	"github.com/nervix-go/nervix/host/session/clocks"
 	"github.com/nervix-go/nervix/host/wire"
 )
@@ -70,7 +71,12 @@ func (s *Session) statement(r *request, body wire.CommandRequest) {
 	case clocks.Detach:
 		s.detach(r, domain, outcome)
 	default:
-		s.answer(r, s.handler.Command(r.ctx, body, func() bool { return s.admit(r) }))
+		ctx := waits.WithListener(r.ctx, func(cause string) {
+			if cause != "" && body.AcceptsWarnings {
+				s.send.Send(r.lane, wire.ServerFrame{RequestID: r.id, Body: wire.Waiting{Cause: cause}})
+			}
+		})
+		s.answer(r, s.handler.Command(ctx, body, func() bool { return s.admit(r) }))
 	}
 }
 

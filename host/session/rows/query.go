@@ -18,6 +18,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/kernel/waits"
 	"github.com/nervix-go/nervix/host/query"
 	"github.com/nervix-go/nervix/host/wire"
 )
@@ -54,7 +55,7 @@ func (st *stream) sendResult(user ident.Name) (e *ending) {
 		return violation("the transaction is not a reference")
 	}
 	s := newResultSender(st)
-	fields, rows, err := st.server.config.Queries.Stream(st.ctx, request)
+	fields, rows, err := st.server.config.Queries.Stream(waits.WithListener(st.ctx, st.sendWaiting), request)
 	if err != nil {
 		return s.failure(err)
 	}

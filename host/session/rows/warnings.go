@@ -24,3 +24,10 @@ func (st *stream) setWarnings(warnings []fault.Warning) {
 		st.out.Put(rowstream.Control(wire.RowsWarnings{Warnings: st.warnings}))
 	}
 }
+
+// sendWaiting tells the client why its stream is not accepted yet. It is a listener of package waits.
+func (st *stream) sendWaiting(cause string) {
+	if cause != "" && st.open.AcceptsWarnings && !st.accepted {
+		st.out.Put(rowstream.Control(wire.Waiting{Cause: rowstream.Text(cause)}))
+	}
+}

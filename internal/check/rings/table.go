@@ -282,6 +282,7 @@ var pureMay = map[string]string{
 	"host/codec/jaqcodec sync/atomic":   "a timer asks for a check of memory, and lanes share a program",
 	"host/aggregate math/rand/v2":       "a seeded generator, not the global one",
 	"host/wire/backupfmt syscall":       "it compares error numbers, and makes no call",
+	"host/kernel/waits context":         "it uses only the values of a context",
 	"host/wire/tablegen os":             "a generator reads and writes files",
 }
 

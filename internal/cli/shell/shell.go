@@ -95,7 +95,7 @@ func Run(ctx context.Context, t cli.Terminal, o cli.Options) error {
 	if err != nil {
 		return cli.BadContext(err)
 	}
-	c, err := cli.Dial(ctx, path, login)
+	c, err := cli.DialWithNotes(ctx, t, path, login)
 	if err != nil {
 		return err
 	}

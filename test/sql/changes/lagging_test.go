@@ -4,12 +4,17 @@ package changes
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/nervix-go/nervix/client"
+	"github.com/nervix-go/nervix/internal/soak"
 	"github.com/nervix-go/nervix/test/kit/nodes"
 	"github.com/nervix-go/nervix/test/kit/pgclient"
 )
@@ -65,10 +70,90 @@ func TestWritersDoNotWaitForALaggingView(t *testing.T) {
 	f.Do("CREATE OR REPLACE VIEW pairs AS SELECT a.id % 2 AS k, sum(a.id * 2) AS n FROM big a GROUP BY 1")
 	expectPairs(2)
 	nodes.Equal(t, len(f.Rows("pairs")), before+2)
+
+	// The restored view shows its last epoch, and none of the pairs that it had added since.
+	f.Script("STOP", "DROP DOMAIN d")
+	f.Nervix("restore", "domain", "d", "--as", "copy", "--input", "archive").Must(t)
+	nodes.Contains(t, f.Nervix("--domain", "copy", "-c", "SELECT * FROM pairs").Stderr, "was lagging")
+	nodes.Contains(t, f.Exec("copy", "SET consistency = stale; SELECT sum(n) FROM pairs"), "1199940000")
 }
 
-// checkLaggingReads expects a stale read of pairs to return at once, and a normal one to get a notice.
+func TestWritersDoNotWaitForALongSeries(t *testing.T) {
+	soak.Only(t, "emits and retracts over a million rows")
+	f := start(t)
+	f.Script(
+		"CREATE TABLE lengths (n BIGINT PRIMARY KEY)",
+		"CREATE VIEW items AS SELECT sum(i) AS n FROM lengths, generate_series(1, n) g(i)",
+		"INSERT INTO lengths SELECT 100000 + i FROM range(20000) r(i)",
+		"INSERT INTO lengths VALUES (4)",
+	)
+	nodes.Contains(t, f.view("(SELECT status, detail FROM nervix.relations)"), "lagging", "a series or UNNEST")
+	f.Do("DELETE FROM lengths WHERE n > 4")
+	nodes.Equal(t, f.view("items"), "n=10")
+}
+
+// The pairs of each large id fail once. No epoch of the view has those ids, so its sink misses nothing.
+func TestFailuresDuringALagLeaveNoMark(t *testing.T) {
+	t.Parallel()
+	f := start(t)
+	f.Script(
+		"CREATE TABLE big (id BIGINT PRIMARY KEY)",
+		"CREATE TABLE small (id BIGINT PRIMARY KEY)",
+		"CREATE VIEW pairs AS SELECT sum(CAST(CASE WHEN a.id = 0 THEN b.id END AS TINYINT)) AS n FROM big a, small b",
+		"CREATE EMITTER copier FROM pairs TO FILE 'pairs' ENCODE JSON",
+		"INSERT INTO big SELECT i FROM range(20000) r(i)",
+		"INSERT INTO small VALUES (1)",
+	)
+	marked := func(object string) bool { return strings.Contains(f.Do("DESCRIBE "+object).Text, "\nincomplete: ") }
+	for _, rows := range []int{20_000, 1} {
+		f.Do(fmt.Sprintf("INSERT INTO small SELECT 1000 + i FROM range(%d) r(i)", rows))
+		nodes.Poll(t, "the view is marked", func() bool { return marked("VIEW pairs") })
+		f.Do("DELETE FROM small WHERE id > 1")
+		nodes.Equal(t, f.view("pairs"), "n=1")
+		nodes.Equal(t, marked("VIEW pairs"), false)
+		nodes.Equal(t, marked("EMITTER copier"), rows == 1) // a single row causes no lag
+	}
+}
+
+// checkLaggingReads expects a stale read of pairs to return at once, and all others to learn why they wait.
 func checkLaggingReads(t *testing.T, n *nodes.Node, lastSum string) {
+	var readers sync.WaitGroup
+	defer readers.Wait()
+	expectCause := func(name string, read func() error) {
+		readers.Go(func() {
+			if err := read(); err == nil || !strings.Contains(err.Error(), "VIEW pairs: it lags") {
+				t.Errorf("%s does not name the view: %v", name, err)
+			}
+		})
+	}
+	for state, script := range map[string]string{
+		"40001": "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT * FROM sizes; SELECT * FROM pairs",
+		"57014": "SET statement_timeout = '3s'; INSERT INTO big SELECT n FROM pairs",
+	} {
+		conn := pgclient.Connect(t, pgclient.URL(n, "d"))
+		expectCause(script, func() error {
+			_, err := conn.Try(script)
+			if pgclient.State(err) != state {
+				t.Errorf("%s: %v, want state %s", script, err, state)
+			}
+			return err
+		})
+	}
+	for _, streams := range []bool{false, true} {
+		ctx, cancel := context.WithCancelCause(t.Context())
+		config := n.Config()
+		config.Waiting = func(cause string) { cancel(errors.New(cause)) }
+		s := n.DialWith(t, config)
+		expectCause("the notice of a native client", func() error {
+			if streams {
+				_, _ = s.Client.Query(ctx, "d", "SELECT * FROM pairs")
+			} else {
+				_, _ = s.Client.Execute(ctx, client.Command{Domain: "d", Text: "SELECT * FROM pairs"})
+			}
+			return context.Cause(ctx)
+		})
+	}
+
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	var notice string

@@ -20,6 +20,7 @@ const (
 	RowsServerBodyRowsAnswered RowsServerBody = 5
 	RowsServerBodyRowsEnded    RowsServerBody = 6
 	RowsServerBodyRowsWarnings RowsServerBody = 7
+	RowsServerBodyWaiting      RowsServerBody = 8
 )
 
 var EnumNamesRowsServerBody = map[RowsServerBody]string{
@@ -31,6 +32,7 @@ var EnumNamesRowsServerBody = map[RowsServerBody]string{
 	RowsServerBodyRowsAnswered: "RowsAnswered",
 	RowsServerBodyRowsEnded:    "RowsEnded",
 	RowsServerBodyRowsWarnings: "RowsWarnings",
+	RowsServerBodyWaiting:      "Waiting",
 }
 
 var EnumValuesRowsServerBody = map[string]RowsServerBody{
@@ -42,6 +44,7 @@ var EnumValuesRowsServerBody = map[string]RowsServerBody{
 	"RowsAnswered": RowsServerBodyRowsAnswered,
 	"RowsEnded":    RowsServerBodyRowsEnded,
 	"RowsWarnings": RowsServerBodyRowsWarnings,
+	"Waiting":      RowsServerBodyWaiting,
 }
 
 func (v RowsServerBody) String() string {
@@ -75,6 +78,8 @@ func (t *RowsServerBodyT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffset
 		return t.Value.(*RowsEndedT).Pack(builder)
 	case RowsServerBodyRowsWarnings:
 		return t.Value.(*RowsWarningsT).Pack(builder)
+	case RowsServerBodyWaiting:
+		return t.Value.(*WaitingT).Pack(builder)
 	}
 	return 0
 }
@@ -109,6 +114,10 @@ func (rcv RowsServerBody) UnPack(table flatbuffers.Table) *RowsServerBodyT {
 		var x RowsWarnings
 		x.Init(table.Bytes, table.Pos)
 		return &RowsServerBodyT{Type: RowsServerBodyRowsWarnings, Value: x.UnPack()}
+	case RowsServerBodyWaiting:
+		var x Waiting
+		x.Init(table.Bytes, table.Pos)
+		return &RowsServerBodyT{Type: RowsServerBodyWaiting, Value: x.UnPack()}
 	}
 	return nil
 }

@@ -28,6 +28,7 @@ const (
 	ServerBodyDomainClockTicked          ServerBody = 13
 	ServerBodyDomainClockAttachmentEnded ServerBody = 14
 	ServerBodyQueryReply                 ServerBody = 15
+	ServerBodyWaiting                    ServerBody = 16
 )
 
 var EnumNamesServerBody = map[ServerBody]string{
@@ -47,6 +48,7 @@ var EnumNamesServerBody = map[ServerBody]string{
 	ServerBodyDomainClockTicked:          "DomainClockTicked",
 	ServerBodyDomainClockAttachmentEnded: "DomainClockAttachmentEnded",
 	ServerBodyQueryReply:                 "QueryReply",
+	ServerBodyWaiting:                    "Waiting",
 }
 
 var EnumValuesServerBody = map[string]ServerBody{
@@ -66,6 +68,7 @@ var EnumValuesServerBody = map[string]ServerBody{
 	"DomainClockTicked":          ServerBodyDomainClockTicked,
 	"DomainClockAttachmentEnded": ServerBodyDomainClockAttachmentEnded,
 	"QueryReply":                 ServerBodyQueryReply,
+	"Waiting":                    ServerBodyWaiting,
 }
 
 func (v ServerBody) String() string {
@@ -115,6 +118,8 @@ func (t *ServerBodyT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 		return t.Value.(*DomainClockAttachmentEndedT).Pack(builder)
 	case ServerBodyQueryReply:
 		return t.Value.(*QueryReplyT).Pack(builder)
+	case ServerBodyWaiting:
+		return t.Value.(*WaitingT).Pack(builder)
 	}
 	return 0
 }
@@ -181,6 +186,10 @@ func (rcv ServerBody) UnPack(table flatbuffers.Table) *ServerBodyT {
 		var x QueryReply
 		x.Init(table.Bytes, table.Pos)
 		return &ServerBodyT{Type: ServerBodyQueryReply, Value: x.UnPack()}
+	case ServerBodyWaiting:
+		var x Waiting
+		x.Init(table.Bytes, table.Pos)
+		return &ServerBodyT{Type: ServerBodyWaiting, Value: x.UnPack()}
 	}
 	return nil
 }

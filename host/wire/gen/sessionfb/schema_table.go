@@ -52,7 +52,7 @@ var Schema = verify.Schema{
 			{Name: "transaction", Slot: 9, Kind: verify.KindTable, Ref: 49},
 			{Name: "unknown_cause", Slot: 10, Kind: verify.KindEnum, Size: 1, Align: 1, Ref: 16, ZeroDefault: true},
 			{Name: "commit", Slot: 11, Kind: verify.KindTable, Ref: 6},
-			{Name: "warnings", Slot: 12, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 57},
+			{Name: "warnings", Slot: 12, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 58},
 			{Name: "returned", Slot: 13, Kind: verify.KindTable, Ref: 28},
 		}},
 		5: {Name: "CommandRequest", Slots: 8, Cost: 160, Fields: []verify.Field{
@@ -261,7 +261,7 @@ var Schema = verify.Schema{
 			{Name: "generation", Slot: 3, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "window", Slot: 4, Kind: verify.KindScalar, Size: 4, Align: 4, ZeroDefault: true},
 			{Name: "credit", Slot: 5, Kind: verify.KindScalar, Size: 4, Align: 4, ZeroDefault: true},
-			{Name: "warnings", Slot: 6, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 57},
+			{Name: "warnings", Slot: 6, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 58},
 		}},
 		41: {Name: "RowsOutcome", Slots: 4, Cost: 96, Fields: []verify.Field{
 			{Name: "result", Slot: 0, Kind: verify.KindEnum, Size: 1, Align: 1, Ref: 12, Rules: verify.Present, ZeroDefault: true},
@@ -273,7 +273,7 @@ var Schema = verify.Schema{
 			{Name: "body", Slot: 1, Kind: verify.KindUnion, Ref: 2, Rules: verify.Required},
 		}},
 		43: {Name: "RowsWarnings", Slots: 1, Cost: 56, Fields: []verify.Field{
-			{Name: "warnings", Slot: 0, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 57},
+			{Name: "warnings", Slot: 0, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 58},
 		}},
 		44: {Name: "ServerFrame", Identifier: IdentifierOfServerFrame, Slots: 3, Cost: 64, Fields: []verify.Field{
 			{Name: "body", Slot: 1, Kind: verify.KindUnion, Ref: 3, Rules: verify.Required},
@@ -331,7 +331,10 @@ var Schema = verify.Schema{
 		56: {Name: "UploadServerFrame", Identifier: IdentifierOfUploadServerFrame, Slots: 2, Cost: 48, Fields: []verify.Field{
 			{Name: "body", Slot: 1, Kind: verify.KindUnion, Ref: 5, Rules: verify.Required},
 		}},
-		57: {Name: "Warning", Slots: 3, Cost: 80, Fields: []verify.Field{
+		57: {Name: "Waiting", Slots: 1, Cost: 48, Fields: []verify.Field{
+			{Name: "cause", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty},
+		}},
+		58: {Name: "Warning", Slots: 3, Cost: 80, Fields: []verify.Field{
 			{Name: "code", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "relation", Slot: 1, Kind: verify.KindString, Rules: verify.Required},
 			{Name: "message", Slot: 2, Kind: verify.KindString, Rules: verify.Required},
@@ -359,8 +362,8 @@ var Schema = verify.Schema{
 	Unions: []verify.Union{
 		0: {Name: "ClientBody", Tables: []verify.UnionCase{{Type: 1, Table: 17}, {Type: 2, Table: 5}, {Type: 3, Table: 20}, {Type: 4, Table: 48}, {Type: 5, Table: 2}, {Type: 6, Table: 19}, {Type: 7, Table: 0}, {Type: 8, Table: 8}, {Type: 9, Table: 23}}},
 		1: {Name: "RowsClientBody", Tables: []verify.UnionCase{{Type: 1, Table: 39}, {Type: 2, Table: 38}, {Type: 3, Table: 31}, {Type: 4, Table: 29}, {Type: 5, Table: 33}}},
-		2: {Name: "RowsServerBody", Tables: []verify.UnionCase{{Type: 1, Table: 40}, {Type: 2, Table: 34}, {Type: 3, Table: 41}, {Type: 4, Table: 35}, {Type: 5, Table: 30}, {Type: 6, Table: 36}, {Type: 7, Table: 43}}},
-		3: {Name: "ServerBody", Tables: []verify.UnionCase{{Type: 1, Table: 18}, {Type: 2, Table: 4}, {Type: 3, Table: 16}, {Type: 4, Table: 47}, {Type: 5, Table: 1}, {Type: 6, Table: 27}, {Type: 7, Table: 26}, {Type: 8, Table: 45}, {Type: 9, Table: 19}, {Type: 10, Table: 10}, {Type: 11, Table: 12}, {Type: 12, Table: 13}, {Type: 13, Table: 14}, {Type: 14, Table: 11}, {Type: 15, Table: 24}}},
+		2: {Name: "RowsServerBody", Tables: []verify.UnionCase{{Type: 1, Table: 40}, {Type: 2, Table: 34}, {Type: 3, Table: 41}, {Type: 4, Table: 35}, {Type: 5, Table: 30}, {Type: 6, Table: 36}, {Type: 7, Table: 43}, {Type: 8, Table: 57}}},
+		3: {Name: "ServerBody", Tables: []verify.UnionCase{{Type: 1, Table: 18}, {Type: 2, Table: 4}, {Type: 3, Table: 16}, {Type: 4, Table: 47}, {Type: 5, Table: 1}, {Type: 6, Table: 27}, {Type: 7, Table: 26}, {Type: 8, Table: 45}, {Type: 9, Table: 19}, {Type: 10, Table: 10}, {Type: 11, Table: 12}, {Type: 12, Table: 13}, {Type: 13, Table: 14}, {Type: 14, Table: 11}, {Type: 15, Table: 24}, {Type: 16, Table: 57}}},
 		4: {Name: "UploadClientBody", Tables: []verify.UnionCase{{Type: 1, Table: 54}, {Type: 2, Table: 51}, {Type: 3, Table: 53}}},
 		5: {Name: "UploadServerBody", Tables: []verify.UnionCase{{Type: 1, Table: 50}, {Type: 2, Table: 55}}},
 	},
