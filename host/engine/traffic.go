@@ -36,7 +36,13 @@ type traffic struct {
 	sampledAt vtime.Mono
 	domainAt  vtime.Logical
 	storesDue int // one for the latest rows, and one for the rates after traffic has ceased
-	depths    map[port]*observe.Window[owner.Depths]
+	depths    map[port]*depthHistory
+}
+
+// depthHistory records how full a relay has been.
+type depthHistory struct {
+	observe.Window[owner.Depths]
+	relay *buffer
 }
 
 // edge is the history of one input or route, across executions and changes of its operator.
@@ -180,11 +186,10 @@ func (x *execution) publish(next *topology, stored map[state.Edge]state.Traffic,
 			e.offset = e.rows - counter
 		})
 	}
-	depths := make(map[port]*observe.Window[owner.Depths], len(next.relays))
-	for name := range next.owned {
-		if depths[name] = h.depths[name]; depths[name] == nil {
-			depths[name] = &observe.Window[owner.Depths]{}
-		}
+	depths := make(map[port]*depthHistory, len(next.relays))
+	for name, relay := range next.owned {
+		depths[name] = cmp.Or(h.depths[name], new(depthHistory))
+		depths[name].relay = relay
 	}
 	h.depths = depths
 	x.topology.Store(next)
@@ -199,8 +204,10 @@ func (x *execution) sampleTraffic(now vtime.Mono) {
 	if h.upkeeps++; h.upkeeps%upkeepsPerSample != 1 {
 		return
 	}
-	for name, r := range x.current().owned {
-		h.depths[name].Sample(r.Depths(), now)
+	for _, d := range h.depths {
+		if d.Due(now) {
+			d.Sample(d.relay.Depths(), now)
+		}
 	}
 	x.sampleEdgesLocked(h.advanceLocked(now, x.clock))
 	if h.storesDue > 0 && h.upkeeps/upkeepsPerSample%samplesPerStore == 1 {
@@ -242,7 +249,9 @@ func (x *execution) sampleEdgesLocked(wall, domain time.Duration) {
 			c.sampledRows = rows
 			c.idleSamples.Store(0)
 		}
-		c.trackProgressLocked()
+		if c.role != processor || c.idleSamples.Load() < 2 {
+			c.trackProgressLocked()
+		}
 		if c.emitter() != nil {
 			c.written.rate.Sample(c.countWrittenLocked(), wall)
 			c.sinkLag.sample(c.sinkCounts(), osclock.Mono())

@@ -64,18 +64,19 @@ func TestWindowAgreesWithAList(t *testing.T) {
 		}
 		var w Window[int]
 		var list []kept
+		repeats := rapid.IntRange(1, 50).Draw(t, "repeats")
 		var now time.Duration
 		for i := range rapid.IntRange(0, 200).Draw(t, "samples") {
 			now += time.Duration(rapid.IntRange(1, 40).Draw(t, "seconds")) * time.Second
-			w.Sample(i, at(now))
+			w.Sample(i/repeats, at(now))
 			if len(list) == 0 || now-list[len(list)-1].at >= windowGrain {
-				list = append(list, kept{now, i})
+				list = append(list, kept{now, i / repeats})
 			}
 		}
-		if len(list) > windowSlots {
-			list = list[len(list)-windowSlots:]
+		if len(w.snapshots) > min(int(windowSpan/windowGrain)+1, 200/repeats+1) {
+			t.Fatalf("%d snapshots are kept", len(w.snapshots))
 		}
-		for _, span := range []time.Duration{0, time.Minute, windowSpan, time.Hour} {
+		for _, span := range []time.Duration{0, time.Minute, windowSpan} {
 			got, ok := w.Since(span, at(now))
 			if ok != (len(list) > 0) {
 				t.Fatalf("ok %v with %d snapshots", ok, len(list))

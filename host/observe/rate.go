@@ -42,6 +42,9 @@ func (r *Rate) Sample(total uint64, passed time.Duration) {
 }
 
 func blend(old, now float64, passed, window time.Duration) float64 {
+	if old == now {
+		return old
+	}
 	keep := math.Exp(-passed.Seconds() / window.Seconds())
 	return old*keep + now*(1-keep)
 }

@@ -3,6 +3,7 @@
 package observe
 
 import (
+	"slices"
 	"time"
 
 	"github.com/nervix-go/nervix/host/kernel/vtime"
@@ -12,36 +13,42 @@ import (
 const (
 	windowGrain = 15 * time.Second
 	windowSpan  = 15 * time.Minute
-	windowSlots = int(windowSpan/windowGrain) + 1
 )
 
-// Window keeps snapshots of something that only grows, a histogram for example, so that the part of the last one or fifteen minutes is the difference of
-// two of them.
-type Window[S any] struct {
-	slots [windowSlots]slot[S]
-	next  int
-	len   int
+// Window keeps snapshots of something that only grows, such as a histogram. Its part of the last one or fifteen
+// minutes is the difference of two snapshots. A value that does not change takes the memory of one.
+type Window[S comparable] struct {
+	snapshots []snapshot[S] // oldest first
+	sampledAt vtime.Mono
 }
 
-type slot[S any] struct {
+type snapshot[S any] struct {
 	at    vtime.Mono
 	value S
 }
 
-// Sample keeps a snapshot if the last one is at least one grain old.
-func (w *Window[S]) Sample(value S, at vtime.Mono) {
-	if w.len > 0 && at.Sub(w.slots[(w.next+windowSlots-1)%windowSlots].at) < windowGrain {
-		return
-	}
-	w.slots[w.next] = slot[S]{at, value}
-	w.next = (w.next + 1) % windowSlots
-	w.len = min(w.len+1, windowSlots)
+// Due reports whether the last sample is at least one grain old.
+func (w *Window[S]) Due(now vtime.Mono) bool {
+	return len(w.snapshots) == 0 || now.Sub(w.sampledAt) >= windowGrain
 }
 
-// Since gives the newest snapshot that is at least span old, else the oldest there is; ok is false without any.
+// Sample records a value if that is due.
+func (w *Window[S]) Sample(value S, at vtime.Mono) {
+	if !w.Due(at) {
+		return
+	}
+	w.sampledAt = at
+	for len(w.snapshots) > 1 && at.Sub(w.snapshots[1].at) >= windowSpan {
+		w.snapshots = slices.Delete(w.snapshots, 0, 1)
+	}
+	if len(w.snapshots) == 0 || w.snapshots[len(w.snapshots)-1].value != value {
+		w.snapshots = append(w.snapshots, snapshot[S]{at, value})
+	}
+}
+
+// Since returns the newest snapshot that is at least span old, or else the oldest. ok is false without any.
 func (w *Window[S]) Since(span time.Duration, now vtime.Mono) (value S, ok bool) {
-	for i := 1; i <= w.len; i++ {
-		s := &w.slots[(w.next+windowSlots-i)%windowSlots]
+	for _, s := range slices.Backward(w.snapshots) {
 		value, ok = s.value, true
 		if now.Sub(s.at) >= span {
 			break

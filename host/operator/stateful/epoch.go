@@ -119,7 +119,7 @@ func (u *unit) reportEpoch(mayIdle bool) {
 	}
 	r.Pending = r.Pending || s.runner != nil && s.runner.Collecting
 	// The keys of a generation that is being rebuilt are not drained, so they must not keep the epoch open.
-	rebuilding := ast.IsPending(u.op.built.Definition) && u.epoch.Loading[u.op.built.Ref.Name]
+	rebuilding := u.epoch.Loading[u.op.built.Ref.Name] && ast.IsPending(u.op.built.Definition)
 	if s.deferring && !rebuilding {
 		r.Marked = u.changes.keys
 	}
