@@ -81,6 +81,8 @@ type onceStatus struct {
 	// not stored. Without that outcome, a change of the sink would be a lapse.
 	working bool
 	inDoubt bool
+	// deferredRows counts the rows of onceDriver.deferred.
+	deferredRows uint64
 }
 
 func newOnceDriver(e *Emitter, c OnceConfig) *onceDriver {
@@ -104,6 +106,9 @@ func (d *onceDriver) updateStatus() {
 			token: m.Token(), verified: m.Verified(), lapse: m.Lapse(),
 			working: s.working || m.InDoubt(), inDoubt: m.InDoubt(),
 		}
+	}
+	for _, a := range d.deferred {
+		s.deferredRows += uint64(a.batch.Rows())
 	}
 	s.lapse = cmp.Or(s.lapse, old.lapse)
 	if s.lapse != old.lapse {

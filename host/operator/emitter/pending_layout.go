@@ -19,6 +19,7 @@ import (
 	"github.com/nervix-go/nervix/host/operator/runtime"
 	"github.com/nervix-go/nervix/host/storage/keyed"
 	"github.com/nervix-go/nervix/host/storage/keyed/rowcodec"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // layoutID is the start of the SHA-256 of an encoded changeLayout.
@@ -35,6 +36,9 @@ type changeLayout struct {
 	Columns  []layoutColumn `json:"columns"`
 	// Destination is the result of destinationOf. Release 0.5 left it empty.
 	Destination string `json:"destination,omitempty"`
+
+	// upserts means that the sink applies changes by key. It is known only for the current plan.
+	upserts bool
 }
 
 type layoutColumn struct {
@@ -49,6 +53,7 @@ type layoutColumn struct {
 // layoutOf returns the layout and the schema of the batches that an emitter receives.
 func layoutOf(plan *model.Emitter) (*changeLayout, *arrow.Schema) {
 	layout := &changeLayout{Sink: plan.SinkHash(), Destination: destinationOf(plan)}
+	layout.upserts = plan.Sink.Traits.Changes == descriptor.ChangesUpserted
 	if changes := plan.Changes; changes != nil {
 		layout.Table, layout.Backfill, layout.Key = changes.Table, changes.Backfill, changes.Key
 	}
@@ -180,7 +185,9 @@ func (l changeLayout) conversionTo(current *changeLayout, parallel bool) *layout
 	sameTable, sameBackfill := l.Table == current.Table, l.Backfill == current.Backfill
 	c.keepsUpserts = sameTable && sameBackfill
 	c.appliesDeletes = sameTable || !parallel
-	c.keepsDeletes = (sameBackfill || c.sameSink || l.Destination == current.Destination) && c.appliesDeletes
+	// A table with another name may be the same one, and ignores the delete of a row that it lacks.
+	mayHaveRows := sameBackfill || c.sameSink || l.Destination == current.Destination || current.upserts
+	c.keepsDeletes = mayHaveRows && c.appliesDeletes
 
 	for _, column := range l.Columns {
 		c.mapping.Columns = append(c.mapping.Columns, column.Encoding)
@@ -227,7 +234,7 @@ const (
 )
 
 // fateOf returns the fate of a queued row. No view sends a delete twice, so one is skipped only for another
-// destination, or if both the key and the sink have changed.
+// file or topic, or if both the key and the sink have changed.
 func (c *layoutConversion) fateOf(deleted bool) queuedFate {
 	switch keyChanged := c.mapping.Sources == nil; {
 	case deleted && c.keepsDeletes, !deleted && c.keepsUpserts && !c.losesValues():

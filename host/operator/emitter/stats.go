@@ -104,7 +104,7 @@ func (e *Emitter) Observe() Observation {
 	o.Slow = diversion.slow
 	o.Unwritten = o.Queued
 	if diversion.holding {
-		o.Unwritten = o.Held
+		o.Unwritten = o.Held + once.deferredRows
 	}
 	o.Hanging = o.Held > 0 && e.stats.silence.hanging(osclock.Mono())
 	return o

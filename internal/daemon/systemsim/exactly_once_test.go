@@ -106,6 +106,7 @@ func TestRescaleInDoubtWithoutAQueue(t *testing.T) {
 						return c.exec("BEGIN", "ALTER BRANCH b "+set, "ALTER EMITTER target "+set, "COMMIT")
 					}})
 				}
+				s.execute(s.backup())
 				s.converge()
 				s.requireNoLapse(target)
 			}

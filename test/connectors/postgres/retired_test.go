@@ -136,6 +136,15 @@ func TestStoppedRescaleInDoubt(t *testing.T) {
 	r.AwaitResponse("d", "DESCRIBE EMITTER e", "delivery: exactly once")
 }
 
+func TestRenamedTargetGetsQueuedDeletes(t *testing.T) {
+	t.Parallel()
+	r := newCopiedView(t)
+	r.query("ALTER TABLE copy RENAME TO renamed; DELETE FROM t WHERE k = 1; UPDATE t SET n = 3")
+	r.AwaitResponse("d", "DESCRIBE EMITTER e", "queued rows: 2")
+	r.do("ALTER EMITTER e SET $INTO 'renamed'")
+	r.awaitEqual("renamed", "TABLE t")
+}
+
 // However the next emitter names the table, the old queue neither overwrites its rows nor is lost unnoticed.
 func TestLaterWritersOfAQueuedTable(t *testing.T) {
 	t.Parallel()
