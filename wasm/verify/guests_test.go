@@ -40,7 +40,7 @@ func TestMain(m *testing.M) {
 const guests = "../guest"
 
 // notForTheKit are guests that do not behave, for tests of the header or the host.
-var notForTheKit = map[string]bool{"tests/c_probe.wasm": true, "tests/c_tally.wasm": true}
+var notForTheKit = map[string]bool{"tests/c_probe.wasm": true, "tests/c_remind.wasm": true, "tests/c_tally.wasm": true}
 
 func module(t testing.TB, name string) []byte {
 	t.Helper()

@@ -35,6 +35,9 @@ type callback struct {
 	// hasRecording means that the key has one. tentative means that the call is part of a fallback, and
 	// is not stored unless it advances the restore point.
 	hasRecording, tentative bool
+	// repeated means that a tentative call precedes the row that has failed. The recorded guest has
+	// emitted the results up to that row, so these are discarded unless they decide rows.
+	repeated bool
 
 	// The outcome. advances means that state, which the guest has saved, must become the restore point.
 	answer          protocol.Answer
@@ -102,7 +105,8 @@ func (m *machine) deliver(s *stateful.Step, k *key, r rows, at int64) (taken int
 func (m *machine) call(s *stateful.Step, k *key, c *callback) bool {
 	c.guest, c.now = k.guest, s.Now
 	c.hasRecording = k.point.chunks > 0
-	c.tentative = k.fallback && k.cursor < k.fallbackUntil
+	c.tentative = k.fallback && k.cursor < k.failedWork.until
+	c.repeated = c.tentative && k.failedWork.isRow
 	if m.start(s, k, c) {
 		return true
 	}
@@ -134,11 +138,13 @@ func (c *callback) run(m *machine) {
 	}
 
 	// A callback that only holds rows can be repeated, so the earlier restore point stays valid.
-	g.ledger.Touched(func(uint64, []protocol.Fate) { c.emits = true })
+	decides := false
+	g.ledger.Touched(func(uint64, []protocol.Fate) { decides = true })
+	c.emits = decides
 	m.caller.EachOutput(func(_ *protocol.Group, _ *protocol.Bound, selection *protocol.Selection) {
 		c.emits = c.emits || selection.Count > 0
 	})
-	c.advances = c.emits || g.ledger.Live() == 0
+	c.advances = decides || !c.repeated && (c.emits || g.ledger.Live() == 0)
 	if c.advances || c.seenRows > 0 {
 		c.answer.Timeouts = slices.Clone(c.answer.Timeouts) // they are lent until the next call
 		g.Begin(protocol.OpSave, c.now)
@@ -165,8 +171,11 @@ func (c *callback) finish(m *machine, s *stateful.Step, k *key) bool {
 	if c.err == nil {
 		c.err = m.addTimeouts(k, c)
 	}
-	if c.err == nil && c.seenRows > 0 && c.changesState(s, k) {
+	if c.err == nil && c.seenRows > 0 && (c.emits || len(c.answer.Timeouts) > 0 || c.changesState(s, k)) {
 		g.recounted += uint64(c.seenRows)
+	}
+	if c.repeated && c.emits { // the recorded guest may have had other results
+		g.recounted = max(g.recounted, 1)
 	}
 
 	// Nothing can fail from here on, so the callback has all of its effects or none.
@@ -198,6 +207,9 @@ func (c *callback) changesState(s *stateful.Step, k *key) bool {
 // advance emits the output of a callback, and makes its state the restore point.
 func (m *machine) advance(s *stateful.Step, k *key, c *callback) {
 	g := k.guest
+	if c.tentative && k.point.seenBelow > 0 { // each further fallback could emit these results again
+		k.noFallback = k.failedWork
+	}
 
 	// The held rows enter the inbox before the refused ones, which must lie beyond the cursor.
 	m.updateInbox(s, k, c.unstored)

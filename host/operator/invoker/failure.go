@@ -34,6 +34,14 @@ const (
 	budgetEvictions = 16
 )
 
+// failedWork identifies the callback that has caused a fallback. It is zero if a replay has failed.
+type failedWork struct {
+	// isRow is false for a timeout or a flush.
+	isRow bool
+	// until is the cursor after the row that has failed, or else after the next one.
+	until uint64
+}
+
 // callbackFailed handles a callback that has failed or has requested a reset. Both are first narrowed down
 // to one row, so that the results do not depend on how the rows were batched.
 func (m *machine) callbackFailed(s *stateful.Step, k *key, c *callback) {
@@ -44,6 +52,10 @@ func (m *machine) callbackFailed(s *stateful.Step, k *key, c *callback) {
 	}
 	policy := m.errorPolicy()
 	maySkip := len(input.sequences) == 1 && (policy == model.PolicySendTo || policy == model.PolicyIgnore)
+	work := failedWork{isRow: c.op == protocol.OpBatch, until: k.cursor}
+	if !work.isRow {
+		work.until++
+	}
 	switch {
 	case errors.Is(c.err, errReset):
 		if len(input.low) > 1 {
@@ -54,11 +66,10 @@ func (m *machine) callbackFailed(s *stateful.Step, k *key, c *callback) {
 		}
 		k.closeGuest()
 		m.retry(s, k, c.err, immediateRetries)
-	case k.guest.recorded && len(input.low) <= 1 && m.keepsFailing(k, c.err):
-		// The cause may be in its unsaved memory, such as a leak. A new instance must get past the row
-		// that has failed, or else the next one.
-		m.fallBack(s, k, c.err, k.cursor+1-uint64(len(input.low)))
-	case c.timeout.inherited && m.keepsFailing(k, c.err):
+	case k.guest.recorded && len(input.low) <= 1 && work != k.noFallback && m.keepsFailing(k, c.err):
+		// The cause may be in its unsaved memory, such as a leak.
+		m.fallBack(s, k, c.err, work)
+	case c.op == protocol.OpTimeout && (c.timeout.inherited || k.guest.recorded) && m.keepsFailing(k, c.err):
 		m.dropTimeout(s, k, c.timeout)
 		m.fail(s, k, c.err)
 	case maySkip && m.keepsFailing(k, c.err):
@@ -70,10 +81,21 @@ func (m *machine) callbackFailed(s *stateful.Step, k *key, c *callback) {
 }
 
 // fallBack has the next attempt of a key start from its saved state; see key.fallback.
-func (m *machine) fallBack(s *stateful.Step, k *key, cause error, until uint64) {
+func (m *machine) fallBack(s *stateful.Step, k *key, cause error, work failedWork) {
 	k.closeGuest()
-	k.fallback, k.fallbackUntil = true, until
+	k.fallback, k.failedWork = true, work
 	m.report(m.describe(s, k, cause), "a guest failed; it is retried from its saved state")
+}
+
+// creationFailed handles a guest that could not be created or restored. If it was to replace a recorded
+// guest that keeps failing, the key returns to that one, so that the error policy can apply.
+func (m *machine) creationFailed(s *stateful.Step, k *key, cause error) {
+	if k.fallback && k.failedWork.until > 0 && m.keepsFailing(k, cause) && !fault.Has(cause, fault.WasmTime) {
+		k.noFallback = k.failedWork
+		k.closeGuest()
+		return
+	}
+	m.fail(s, k, cause)
 }
 
 // keepsFailing reports whether a failure is the guest's own, and has outlasted the immediate retries.

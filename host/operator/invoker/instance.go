@@ -37,7 +37,7 @@ type instance struct {
 	timeoutList
 	// unflushed belongs to the next pointHeader.
 	unflushed bool
-	// recounted is the number of rows that have changed its state although its restore point had seen them.
+	// recounted is the number of rows that have had an effect although its restore point had seen them.
 	recounted uint64
 
 	callbacks             int
@@ -102,7 +102,7 @@ func (c *creation) run(m *machine) {
 func (c *creation) finish(m *machine, s *stateful.Step, k *key) bool {
 	m.fuel += instanceFuel + c.answer.FuelUsed + c.restored.FuelUsed
 	if c.err != nil {
-		m.fail(s, k, c.err)
+		m.creationFailed(s, k, c.err)
 		return false
 	}
 

@@ -149,9 +149,12 @@ type key struct {
 	err      error
 	retryAt  int64
 	// fallback means that the guest starts from its saved state although it has a recording. It replaces
-	// the recorded guest once it advances the restore point, or its cursor reaches fallbackUntil.
-	fallback      bool
-	fallbackUntil uint64
+	// the recorded guest once it advances the restore point, or its cursor reaches failedWork.until.
+	fallback   bool
+	failedWork failedWork
+	// noFallback is work that a fallback did not complete, and for which another would only repeat results
+	// or fail again.
+	noFallback failedWork
 	// sizeIndex selects one of redeliverySizes.
 	sizeIndex int
 

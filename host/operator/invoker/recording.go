@@ -132,7 +132,7 @@ func (r *replay) finish(m *machine, s *stateful.Step, k *key) bool {
 	case m.caller == nil || m.stopping(r.err) || fault.Has(r.err, fault.WasmBudget) || fault.Has(r.err, fault.WasmTime):
 		m.fail(s, k, r.err)
 	default: // another replay would fail too
-		m.fallBack(s, k, r.err, 0)
+		m.fallBack(s, k, r.err, failedWork{})
 	}
 	return r.err == nil && s.Err == nil
 }

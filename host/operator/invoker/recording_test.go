@@ -126,3 +126,72 @@ func TestFailedReplayFallsBack(t *testing.T) {
 		})
 	}
 }
+
+// The ids that select a behavior of the guest remind.c. A positive id is a delay in seconds.
+const acknowledged, needsNewInstance, breaksRestore, trapsWhenDue = 0, -4, -5, 13
+
+func TestOutageKeepsTheOrderOfTimeouts(t *testing.T) {
+	f := start(t, tallyguest.ConfigOf(t, "remind", 3))
+	f.feed(1, 130, acknowledged, 125) // the held tokens are not consecutive
+	f.SetNow(2 * minute)
+	f.feed(1, 20)
+	f.Restart(1)
+	f.SetNow(3 * minute)
+	f.expect("results", "125|125 130|130 20|20")
+	f.Final()
+	require.Equal(t, f.Op.Observe().Rows, 0)
+	require.Equal(t, f.lost.Load(), 0)
+}
+
+// The guest still holds a row whose timeout has fired, so a new instance would repeat that.
+func TestFailingRowAfterTimeout(t *testing.T) {
+	config := tallyguest.ConfigOf(t, "remind", 3)
+	for name, test := range map[string]struct {
+		earlier, failing  int
+		results, failures string
+		losses            uint64
+	}{
+		"a bad row changes no timeout":   {acknowledged, traps, "7|7", "-2", 0},
+		"a bad row needs no saved state": {breaksRestore, traps, "7|7", "-2", 0},
+		"a repeated request is marked":   {acknowledged, needsNewInstance, "7|7", "", 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := start(t, config)
+			f.feed(1, test.earlier, 5)
+			f.SetNow(minute)
+			f.expect("results", "5|5")
+
+			f.feed(1, test.failing)
+			f.feed(1, 7)
+			f.SetNow(2 * minute)
+			f.expect("results", test.results)
+			f.expect("failures", test.failures)
+			require.Equal(t, f.lost.Load(), test.losses)
+		})
+	}
+}
+
+// Each fallback repeats the first timeout before it fails in the second, so there must be only one.
+func TestFailingTimeoutFallsBackOnce(t *testing.T) {
+	f := start(t, tallyguest.ConfigOf(t, "remind", 3))
+	f.feed(1, 5, trapsWhenDue)
+	f.SetNow(minute)
+	f.expect("results", "5|5 5|5")
+	require.Equal(t, f.lost.Load() > 0, true)
+}
+
+// An image replaces the stored calls, and a reset deletes the recording with its timeouts.
+func TestRecordingIsDeleted(t *testing.T) {
+	f := start(t, tallyguest.Config(t, 3))
+	f.feed(ticks, 1)
+	entries := f.Op.Observe().Keys
+	for range 10 {
+		f.feed(ticks, 1)
+	}
+	f.feed(ticks, make([]int, 5000)...) // large enough for an image
+	require.Equal(t, f.Op.Observe().Keys < entries+10, true)
+
+	f.feed(ticks, 1)
+	f.feed(ticks, resets)
+	require.Equal(t, f.Op.Observe().Keys, entries)
+}

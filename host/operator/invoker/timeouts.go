@@ -28,14 +28,19 @@ const (
 
 // timeout is a request of a guest. Its delay counts from the domain time requestedAt.
 type timeout struct {
-	handle, requestedAt, delay, deadline int64
+	handle, requestedAt, delay int64
+	// deadline is its dueAt, or later after a restart; see restoreGrace.
+	deadline int64
 	// inherited means that another instance requested it, before a fallback.
 	inherited bool
 }
 
+func (t timeout) dueAt() int64 { return after(t.requestedAt, t.delay) }
+
 // timeoutList has the timeouts of an instance.
 type timeoutList struct {
-	// timeouts is sorted by deadline, and then by handle.
+	// timeouts is sorted by dueAt, and then by handle. They fire in this order, so one that a restart
+	// has postponed also delays those behind it.
 	timeouts []timeout
 	// requestedAt is that of the newest request.
 	requestedAt int64
@@ -54,11 +59,11 @@ func (l *timeoutList) nextDeadline() int64 {
 
 // insertTimeout adds a timeout to an instance, and sets its deadline.
 func (m *machine) insertTimeout(g *instance, t timeout) {
-	t.deadline = after(t.requestedAt, t.delay)
+	t.deadline = t.dueAt()
 	if m.config.Pacing != Paced {
 		t.deadline = max(t.deadline, after(m.startedAt, min(t.delay, int64(restoreGrace))))
 	}
-	place := sort.Search(len(g.timeouts), func(i int) bool { return g.timeouts[i].deadline > t.deadline })
+	place := sort.Search(len(g.timeouts), func(i int) bool { return g.timeouts[i].dueAt() > t.dueAt() })
 	g.timeouts = slices.Insert(g.timeouts, place, t)
 	g.requestedAt = t.requestedAt
 	m.usesTimeouts = true

@@ -18,8 +18,11 @@ import (
 
 // Config returns the configuration of an invoker whose modules are all the guest, on an engine with room
 // for maxGuests instances. The caller sets Plan. It must be three directories below the repository's root.
-func Config(t testing.TB, maxGuests int) invoker.Config {
-	code, err := os.ReadFile("../../../wasm/guest/testdata/tests/c_tally.wasm")
+func Config(t testing.TB, maxGuests int) invoker.Config { return ConfigOf(t, "tally", maxGuests) }
+
+// ConfigOf is Config for any guest in wasm/guest/c/tests.
+func ConfigOf(t testing.TB, guest string, maxGuests int) invoker.Config {
+	code, err := os.ReadFile("../../../wasm/guest/testdata/tests/c_" + guest + ".wasm")
 	require.NoError(t, err)
 	pool := new(invoker.Pool)
 	e, err := engine.New(engine.Config{Limits: engine.Limits{Stores: maxGuests}, Reclaim: pool.Evict}, shim.Open)
