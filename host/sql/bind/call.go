@@ -118,7 +118,7 @@ func (c *clause) scalarCall(e *ast.SQLExpr) *plan.Expr {
 	if e.Names != nil || namesMembers {
 		return c.namedCall(e.Text, args)
 	}
-	return c.Function(e.Text, c.ParseListLiterals(e.Text, boundValues(args))...)
+	return c.callWithSources(c.Function, e.Text, c.ParseListLiterals(e.Text, boundValues(args)))
 }
 
 // isUnit reports whether a first argument is a bare unit of time, as in date_diff(hour, a, b). A column of

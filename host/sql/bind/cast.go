@@ -76,6 +76,9 @@ func (c *clause) cast(e *ast.SQLExpr) *plan.Expr {
 	if e.Type.Scalar == types.Datetime && strings.HasPrefix(e.TypeNames[0], "TIMESTAMP_") {
 		return c.Function(strings.ToLower(e.TypeNames[0]), value) // it rounds to that precision
 	}
+	if e.Text == sqlapi.AssignmentCast { // a stored char(n) keeps its padding
+		return value
+	}
 	return c.withoutOrigin(value)
 }
 

@@ -82,7 +82,7 @@ func (c *clause) rowMembership(row *ast.SQLExpr, choices []*ast.SQLExpr) *plan.E
 			if left.Type.Optional || right.Type.Optional {
 				op = "is not distinct from"
 			}
-			equalities = append(equalities, c.Operator(op, c.reuse(left), right))
+			equalities = append(equalities, c.writtenOperator(op, c.reuse(left), right))
 		}
 		matches = append(matches, plan.And(equalities...))
 	}

@@ -40,7 +40,7 @@ func (c *clause) translatePostgres(e *ast.SQLExpr) *plan.Expr {
 
 // writtenOperator applies an operator with the meaning that it has in the dialect.
 func (b *Binder) writtenOperator(op string, args ...*plan.Expr) *plan.Expr {
-	args = b.typedSourceOperands(op, args)
+	args = b.typedSourceOperands(op, b.unpaddedArguments(op, args))
 	if b.Dialect.Postgres {
 		return b.PostgresOperator(op, args...)
 	}
@@ -141,6 +141,9 @@ func (c *clause) postgresCast(e *ast.SQLExpr) *plan.Expr {
 		return c.PostgresOperator("list", elements...)
 	}
 	value := c.PostgresCast(c.expression(operand), to, e.Spelling.Length, e.Text == sqlapi.AssignmentCast)
+	if e.Text == sqlapi.AssignmentCast { // a stored char(n) keeps its padding
+		return value
+	}
 	return c.withoutOrigin(value)
 }
 
@@ -198,9 +201,9 @@ func (c *clause) postgresCall(e *ast.SQLExpr) *plan.Expr {
 		}
 		return c.PostgresSlice(args[0], args[1], args[2])
 	case castFunctions[name] != types.Invalid && len(e.Args) == 1:
-		return c.PostgresCast(c.expression(e.Args[0]), plan.TypeOf(castFunctions[name]), 0, false)
+		return c.withoutOrigin(c.PostgresCast(c.expression(e.Args[0]), plan.TypeOf(castFunctions[name]), 0, false))
 	}
-	return c.PostgresFunction(name, c.arguments(e)...)
+	return c.callWithSources(c.PostgresFunction, name, c.arguments(e))
 }
 
 // postgresForms has the name of each operator or special form that the parser reduces to a call.

@@ -110,7 +110,7 @@ func (c *clause) compareRows(e *ast.SQLExpr) *plan.Expr {
 
 // compareElements compares rows of one length. For an order, the first pair that is not equal decides.
 func (c *clause) compareElements(op string, left, right []*plan.Expr) *plan.Expr {
-	first := func(op string) *plan.Expr { return c.PostgresOperator(op, c.reuse(left[0]), c.reuse(right[0])) }
+	first := func(op string) *plan.Expr { return c.writtenOperator(op, c.reuse(left[0]), c.reuse(right[0])) }
 	if len(left) == 1 {
 		return first(op)
 	}

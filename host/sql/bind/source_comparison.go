@@ -234,6 +234,8 @@ func (c sourceComparer) rewriteCalls(calls []*plan.Call) {
 			if call.Distinct {
 				c.rewritePartition(call.Args)
 			}
+		case "mode":
+			c.checkUnfollowed(call.Args, false)
 		case "arg_min", "arg_max":
 			call.Args[1] = c.keys(true, call.Args[1])[0]
 		case "min", "max":

@@ -47,7 +47,7 @@ func (c sourceComparer) keysLike(origin *descriptor.SourceColumn, ordering bool,
 		case kind == descriptor.CompareEnum && ordering:
 			x = c.enumKey(x, origin)
 		case kind == descriptor.ComparePadded:
-			x = c.Function("rtrim", x, plan.String(" "))
+			x = c.withoutPadding(x)
 		default:
 			return x
 		}
@@ -88,6 +88,9 @@ var comparisonOperators = []string{
 // typedSourceOperands lets an operator compare a source's number or interval, which is a VARCHAR, with
 // values that have such a type. It returns any other operands as they are.
 func (b *Binder) typedSourceOperands(op string, operands []*plan.Expr) []*plan.Expr {
+	if op == "simple case" && len(b.sourceColumns) > 0 {
+		return b.typedCaseOperands(operands)
+	}
 	op, quantified := strings.CutPrefix(op, "any ")
 	if len(b.sourceColumns) == 0 || !slices.Contains(comparisonOperators, op) || quantified && !operands[1].Type.IsList() {
 		return operands
@@ -137,6 +140,57 @@ func (b *Binder) typedSourceOperands(op string, operands []*plan.Expr) []*plan.E
 		converted[i] = b.mapElements(x, convert)
 	}
 	return converted
+}
+
+// typedCaseOperands is typedSourceOperands for the subject of CASE, its pairs of WHEN and THEN, and its ELSE.
+func (b *Binder) typedCaseOperands(operands []*plan.Expr) []*plan.Expr {
+	compared := []*plan.Expr{operands[0]}
+	for i := 1; i+1 < len(operands); i += 2 {
+		compared = append(compared, operands[i])
+	}
+	compared = b.typedSourceOperands("in", compared)
+	operands = slices.Clone(operands)
+	operands[0] = compared[0]
+	for i, when := range compared[1:] {
+		operands[1+2*i] = when
+	}
+	return operands
+}
+
+// callWithSources applies a function of either dialect through call, to arguments that may be a source's values.
+func (b *Binder) callWithSources(call func(string, ...*plan.Expr) *plan.Expr, name string, args []*plan.Expr) *plan.Expr {
+	if name == "nullif" && len(args) == 2 {
+		keys := b.typedSourceOperands("=", args)
+		if !slices.EqualFunc(keys, args, (*plan.Expr).Equal) {
+			return plan.Case(b.Operator("=", keys...), plan.Null(args[0].Type), args[0])
+		}
+	}
+	return call(name, b.unpaddedArguments(name, args)...)
+}
+
+// textFunctions are the functions and operators for which PostgreSQL casts a char(n) to text. Others,
+// such as LIKE and concat, see its padding.
+var textFunctions = strings.Fields(`|| btrim char_length character_length initcap left length lower lpad ltrim md5 overlay
+	position regexp_replace repeat replace reverse right rpad rtrim split_part starts_with strpos substr substring
+	translate trim upper`)
+
+// unpaddedArguments removes the padding of each char(n) of a source, if the function is among textFunctions.
+func (b *Binder) unpaddedArguments(function string, args []*plan.Expr) []*plan.Expr {
+	if len(b.sourceColumns) == 0 || !slices.Contains(textFunctions, function) {
+		return args
+	}
+	args = slices.Clone(args)
+	for i, arg := range args {
+		origin := b.sourceTracer().ownOrigin(arg)
+		if origin != nil && origin.Comparison == descriptor.ComparePadded && arg.Is(types.String) {
+			args[i] = b.withoutPadding(arg)
+		}
+	}
+	return args
+}
+
+func (b *Binder) withoutPadding(x *plan.Expr) *plan.Expr {
+	return b.Function("rtrim", x, plan.String(" "))
 }
 
 func (c sourceComparer) intervalKey(x *plan.Expr) *plan.Expr {

@@ -58,7 +58,8 @@ func selectsElements(e *plan.Expr) bool {
 		"sql_list_sort", "sql_list_distinct", "sql_list_intersect", "sql_list_repeat", "sql_flatten", "not_null")
 }
 
-// originOfElements returns the origin of a list that joins some values or lists.
+// originOfElements returns the origin of a list that joins some values or lists, or of a choice among
+// them. It is opaque if they have no common one.
 func (c sourceComparer) originOfElements(values []*plan.Expr) *descriptor.SourceColumn {
 	// Tracing each value only once keeps the cost of nested lists linear.
 	traced := sourceComparer{Binder: c.Binder, origins: map[*plan.Column]*descriptor.SourceColumn{}}

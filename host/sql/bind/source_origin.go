@@ -156,9 +156,11 @@ func (c sourceComparer) traceNode(node plan.Node) {
 	case *plan.Share:
 		c.trace(n.Columns...)
 	case *plan.Union:
-		c.traceUnion(n)
+		c.traceRows(n.Columns, n.Values)
+	case *plan.Values:
+		c.traceRows(n.Columns, n.Rows)
 	case *plan.SetOperation:
-		c.traceUnion(&n.Union)
+		c.traceRows(n.Columns, n.Values)
 	case *plan.Unnest:
 		c.origins[n.Item] = c.originOf(n.List)
 	case *plan.Aggregate:
@@ -176,6 +178,7 @@ func (c sourceComparer) traceNode(node plan.Node) {
 // selectingCalls are the aggregates and window functions that return values of their first argument.
 var selectingCalls = []string{
 	"first", "last", "any_value", "first_value", "last_value", "nth_value", "lag", "lead", "arg_min", "arg_max", "min", "max",
+	"mode",
 }
 
 func (c sourceComparer) traceCalls(calls ...*plan.Call) {
@@ -199,13 +202,13 @@ func (c sourceComparer) trace(definitions ...plan.Definition) {
 	}
 }
 
-func (c sourceComparer) traceUnion(n *plan.Union) {
-	for i, column := range n.Columns {
+func (c sourceComparer) traceRows(columns []*plan.Column, rows [][]*plan.Expr) {
+	for i, column := range columns {
 		var values []*plan.Expr
-		for _, row := range n.Values {
+		for _, row := range rows {
 			values = append(values, row[i])
 		}
-		c.origins[column] = c.originOfChoice(values)
+		c.origins[column] = c.originOfElements(values)
 	}
 }
 
@@ -243,13 +246,13 @@ func (c sourceComparer) ownOrigin(e *plan.Expr) *descriptor.SourceColumn {
 		return c.opaqueOrigin(e.Args)
 	case !holdsText(e):
 	case e.Op == plan.OpCoalesce, isSelection(e):
-		return c.originOfChoice(e.Args)
+		return c.originOfElements(e.Args)
 	case e.Op == plan.OpCase:
 		var results []*plan.Expr
 		for arm := range slices.Chunk(e.Args, 2) {
 			results = append(results, arm[len(arm)-1])
 		}
-		return c.originOfChoice(results)
+		return c.originOfElements(results)
 	case isKernel(e, "sql_list_transform", "sql_let"):
 		lambda := e.Args[1]
 		return c.withParameter(lambda.Args[0], e.Args[0]).ownOrigin(lambda.Args[len(lambda.Args)-1])
@@ -276,12 +279,15 @@ func (c sourceComparer) opaqueOrigin(values []*plan.Expr) *descriptor.SourceColu
 }
 
 // withoutOrigin makes the result of a cast compare as text. A source's number, interval or enum is a
-// VARCHAR already, so the cast alone would leave no trace in the plan.
+// VARCHAR already, so the cast alone would leave no trace in the plan. A char(n) loses its padding.
 func (b *Binder) withoutOrigin(value *plan.Expr) *plan.Expr {
 	if len(b.sourceColumns) == 0 || !holdsText(value) {
 		return value
 	}
 	origin := b.sourceTracer().ownOrigin(value)
+	if origin != nil && origin.Comparison == descriptor.ComparePadded {
+		return b.mapElements(value, b.withoutPadding)
+	}
 	if origin == nil || isText(origin) {
 		return value
 	}

@@ -96,8 +96,9 @@ func (c *clause) anyComparison(e *ast.SQLExpr) *plan.Expr {
 // compareWithRows returns `operands op ANY (SELECT values FROM rows)`. It takes ownership of both lists.
 func (c *clause) compareWithRows(op plan.Op, operands []*plan.Expr, rows plan.Node, values []*plan.Expr) *plan.Expr {
 	apply := &plan.Apply{Kind: plan.ApplyAny, Op: op, Operands: operands, Subquery: rows, Values: values}
+	c.tracePlan(rows)
 	for i, operand := range apply.Operands {
-		pair := []*plan.Expr{operand, typed(apply.Values[i])}
+		pair := c.typedSourceOperands("=", []*plan.Expr{operand, typed(apply.Values[i])})
 		if c.Dialect.Postgres {
 			pair = c.PostgresCompared(pair...)
 		}

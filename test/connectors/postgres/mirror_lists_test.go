@@ -34,6 +34,11 @@ CREATE FUNCTION list_max(anyarray) RETURNS anyelement LANGUAGE sql AS 'SELECT ma
 		"SELECT id, (list_sort(ns))[1] AS a, list_max(ns) AS b, list_max(levels) AS c FROM $t",
 		"SELECT id, (greatest(ns, ARRAY[ns[2]]))[1] AS a, (n, id) > (10, 0) AS b FROM $t WHERE id <> 2",
 		"SELECT (array_agg(DISTINCT level ORDER BY level DESC))[1] AS a FROM $t",
+		"SELECT max(x) AS a FROM $t, LATERAL (VALUES (n), (ns[1])) AS v(x)",
+		"SELECT id, n IN (SELECT id * 10 FROM $t) AS a, id * 10 IN (SELECT n FROM $t) AS b, " +
+			"(n, id) IN ((10, 1), (20, 3)) AS c, CASE n WHEN 10 THEN 1 ELSE 0 END AS d, nullif(n, 10) AS e FROM $t",
+		"SELECT id, length(codes[1]) AS a, codes[1] || 'x' AS b, upper(codes[1]) = 'A' AS c, " +
+			"codes[1]::text = 'a ' AS d, codes[1] LIKE 'a' AS e FROM $t",
 	}
 	m.Serve()
 	program := "CREATE MIRROR shop FROM $SOURCE;"
