@@ -27,11 +27,20 @@ func (d tableDefinition) clause(keyword string) string {
 	return line
 }
 
+// tupleBreak matches the line break before a member of a named tuple, which is indented more than a column.
+var tupleBreak = regexp.MustCompile(`\n {8,}`)
+
+// joinTupleLines puts each named tuple on one line. Whether the server breaks it depends on its settings.
+func joinTupleLines(text string) string {
+	return tupleBreak.ReplaceAllString(strings.ReplaceAll(text, ",\n        ", ", \n        "), "")
+}
+
 // options returns what follows the type of a column, such as its default and codec, with a leading space.
 func (d tableDefinition) options(c tableColumn) string {
-	for line := range strings.Lines(d.text) {
+	columnType := joinTupleLines(strings.ReplaceAll(c.Type, "\n", "\n    "))
+	for line := range strings.Lines(joinTupleLines(d.text)) {
 		name, rest := cutName(strings.TrimSpace(line))
-		options, found := strings.CutPrefix(rest, " "+c.Type)
+		options, found := strings.CutPrefix(rest, " "+columnType)
 		if found && name == c.Name {
 			return strings.TrimSuffix(options, ",")
 		}
@@ -46,8 +55,11 @@ func (d tableDefinition) missing(old tableDefinition) (statements []string) {
 	for _, was := range old.columns {
 		at := slices.Index(namesOf(d.columns), was.Name)
 		name, options := quoteName(was.Name), old.options(was)
+		generated := was.Kind == "MATERIALIZED" || was.Kind == "ALIAS"
 		switch {
-		case at < 0 && (was.Kind == "MATERIALIZED" || was.Kind == "ALIAS"):
+		case at < 0 && generated && options == "":
+			alter("MODIFY COLUMN " + name + " " + was.Kind) // its expression was not found
+		case at < 0 && generated:
 			alter("ADD COLUMN " + name + " " + was.Type + options)
 		case options != "" && (at < 0 || d.options(d.columns[at]) == ""):
 			alter("MODIFY COLUMN " + name + options)

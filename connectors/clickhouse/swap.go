@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/nervix-go/nervix/connectors/database"
 	"github.com/nervix-go/nervix/plugins/sdk"
@@ -76,10 +77,12 @@ FROM system.columns WHERE database = %[1]s AND table = %[2]s`, quoteText(s.datab
 	unchanged := database.UnchangedColumns(s.wanted)
 	for _, c := range columns {
 		at := s.schema.Index(c.Name)
-		if c.Partitions && (at < 0 || !s.schema.Columns[at].InKey) {
+		inKey := at >= 0 && s.schema.Columns[at].InKey
+		if c.Partitions && !inKey {
 			layout.partitioning = ""
 		}
-		if slices.Contains(unchanged, c.Name) {
+		suitsKey := !inKey || !strings.Contains(c.Type, "Nullable(")
+		if suitsKey && slices.Contains(unchanged, c.Name) {
 			layout.types[c.Name] = c.Type
 		}
 	}

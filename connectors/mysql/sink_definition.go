@@ -10,8 +10,8 @@ import (
 	"github.com/nervix-go/nervix/connectors/database"
 )
 
-// indexClause omits the name of a constraint, which must be unique in the database. It does not match
-// a unique index: the sink allows only those that follow from the old key.
+// indexClause omits the name of a constraint, which must be unique in the database. For unique indexes,
+// see uniqueActions.
 var indexClause = regexp.MustCompile("(?m)^  (?:CONSTRAINT `.*?` )?((?:KEY|FULLTEXT|SPATIAL|FOREIGN|CHECK) .*?),?$")
 
 var (
@@ -19,6 +19,7 @@ var (
 	columnCheck = regexp.MustCompile("(?m)^  `(?:[^'\n]|'[^'\n]*')*? (CHECK \\(.*\\)),?$")
 	// jsonCheck matches the CHECK that is part of MariaDB's type JSON, and so must not outlast that type.
 	jsonCheck       = regexp.MustCompile("(?m)^(  `.*) CHECK \\(json_valid\\(`[^`]*`\\)\\)")
+	uniqueClause    = regexp.MustCompile("(?m)^  UNIQUE (KEY `.*?` (\\(.*?)),?$")
 	partitionClause = regexp.MustCompile(`(?s)\n(?:/\*!\d+)? PARTITION BY .*`)
 )
 
@@ -84,6 +85,9 @@ func (d tableDefinition) missing(old tableDefinition, unchanged []string) (state
 	oldText := jsonCheck.ReplaceAllString(old.text, "$1")
 	statements = append(statements, database.MissingClauses(name, d.text, oldText, indexClause)...)
 	statements = append(statements, database.MissingClauses(name, d.text, oldText, columnCheck)...)
+	for _, action := range d.uniqueActions(old) {
+		statements = append(statements, "ALTER TABLE "+name+" "+action)
+	}
 	partitioning := partitionClause.FindString(oldText)
 	if partitioning != "" && !partitionClause.MatchString(d.text) {
 		statements = append(statements, "ALTER TABLE "+name+partitioning)
@@ -91,21 +95,46 @@ func (d tableDefinition) missing(old tableDefinition, unchanged []string) (state
 	return statements
 }
 
+// uniqueActions adds the unique indexes that old has beside its primary key. The sink allows only those
+// that follow from its key, so one that lacks a column of the new key becomes an ordinary index.
+func (d tableDefinition) uniqueActions(old tableDefinition) (actions []string) {
+	if len(d.keys) == 0 || !strings.Contains(old.text, "\n  PRIMARY KEY ") {
+		return nil
+	}
+	for _, match := range uniqueClause.FindAllStringSubmatch(old.text, -1) {
+		index, columns := match[1], match[2]
+		lacks := func(name string) bool { // a length after the name means a prefix
+			return !strings.Contains(columns, quote(name)) || strings.Contains(columns, quote(name)+"(")
+		}
+		switch {
+		case strings.Contains(d.text, index):
+		case slices.ContainsFunc(d.keys[0].columns, lacks):
+			actions = append(actions, "ADD "+index)
+		default:
+			actions = append(actions, "ADD UNIQUE "+index)
+		}
+	}
+	return actions
+}
+
 // columnActions returns the actions of ALTER TABLE for one column of old.
 func (d tableDefinition) columnActions(old tableDefinition, name string, keepsType bool) (actions []string) {
 	was, is := old.column(name), d.column(name)
 	wanted, present := old.options(name), d.options(name)
+
+	// The NOT NULL of the old key came from the sink, and may no longer hold.
+	wasKey := len(old.keys) > 0 && slices.Contains(old.keys[0].columns, name)
 	switch {
 	case is == nil && wanted.generated:
 		return []string{"ADD " + quote(name) + " " + was.sourceType() + wanted.text}
 	case is == nil && wanted.text != "": // it fails, which reports the loss
 		return []string{"MODIFY " + quote(name) + " " + was.sourceType() + wanted.text}
+	case is == nil && !was.nullable && !wasKey: // likewise
+		return []string{"MODIFY " + quote(name) + " " + was.sourceType() + " NOT NULL"}
 	case is == nil, wanted.generated:
 		return nil
 	}
 
-	// The NOT NULL of the old key came from the sink, and may no longer hold.
-	wasKey := len(old.keys) > 0 && slices.Contains(old.keys[0].columns, name)
 	nullable := is.nullable && (was.nullable || wasKey)
 	columnType := is.sourceType()
 	if keepsType {

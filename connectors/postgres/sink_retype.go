@@ -126,7 +126,7 @@ func (c typeChange) rebuild(ctx context.Context) error {
 	if err := c.fill(ctx, t); err != nil {
 		return err
 	}
-	handover, err := pairStatements(ctx, c.conn, c.table, t.NewName, indexNamesQuery)
+	handover, err := pairStatements(ctx, c.conn, c.table, t.NewName, indexOptionsQuery, indexNamesQuery)
 	if err != nil {
 		return err
 	}

@@ -81,8 +81,8 @@ FROM old, new, pg_catalog.pg_constraint k WHERE conrelid = old.oid AND contype I
   AND conname NOT IN (SELECT conname FROM pg_catalog.pg_constraint WHERE conrelid = new.oid)
 UNION ALL
 SELECT format('ALTER TABLE %s ALTER %I SET NOT NULL', $2, attname)
-FROM old, new, pg_catalog.pg_attribute a JOIN pg_catalog.pg_attribute b USING (attname)
-WHERE a.attrelid = old.oid AND b.attrelid = new.oid AND a.attnotnull AND NOT b.attnotnull
+FROM old, new, pg_catalog.pg_attribute a WHERE attrelid = old.oid AND attnum > 0 AND attnotnull
+  AND attname NOT IN (SELECT attname FROM pg_catalog.pg_attribute WHERE attrelid = new.oid AND attnotnull)
   AND NOT EXISTS (SELECT FROM indexes WHERE a.attnum = ANY (indkey)
     AND (indisprimary OR indisunique AND NOT EXISTS (SELECT FROM indexes WHERE indisprimary)))`
 
@@ -126,6 +126,9 @@ SELECT format(template, $2, value) FROM old, new, LATERAL (VALUES
     ('COMMENT ON TABLE %s IS %L', pg_catalog.obj_description(old.oid, 'pg_class'),
       pg_catalog.obj_description(new.oid, 'pg_class') IS NULL),
     ('ALTER TABLE %s SET (%s)', array_to_string(old.reloptions, ', '), new.reloptions IS NULL),
+    ('ALTER TABLE %s SET (toast.%s)',
+      (SELECT array_to_string(reloptions, ', toast.') FROM pg_catalog.pg_class WHERE oid = old.reltoastrelid),
+      (SELECT reloptions IS NULL FROM pg_catalog.pg_class WHERE oid = new.reltoastrelid)),
     ('ALTER TABLE %s REPLICA IDENTITY %s', 'FULL', old.relreplident = 'f' AND new.relreplident <> 'f'),
     ('ALTER TABLE %s SET %s', 'UNLOGGED', old.relpersistence = 'u' AND new.relpersistence <> 'u'),
     ('ALTER TABLE %s SET TABLESPACE %I', (SELECT spcname::text FROM pg_catalog.pg_tablespace WHERE oid = old.reltablespace),
@@ -143,6 +146,20 @@ FROM old, new, pg_catalog.pg_depend JOIN pg_catalog.pg_sequence ON seqrelid = ob
   pg_catalog.pg_attribute a JOIN pg_catalog.pg_attribute b USING (attname)
 WHERE classid = 'pg_class'::regclass AND deptype = 'a' AND refobjid = old.oid AND refobjsubid = a.attnum
   AND a.attrelid = old.oid AND b.attrelid = new.oid AND b.atthasdef AND old.relowner = new.relowner`
+
+// indexOptionsQuery passes on CLUSTER ON, and the comments of indexes and constraints. Its statements
+// use the temporary names, so they run before those of indexNamesQuery.
+const indexOptionsQuery = tablePair + `
+SELECT format('ALTER TABLE %s CLUSTER ON %I', $2, c.relname)
+FROM indexes JOIN pg_catalog.pg_class c ON c.oid = successor WHERE indisclustered
+UNION ALL
+SELECT format('COMMENT ON INDEX %s IS %L', successor, note)
+FROM indexes, pg_catalog.obj_description(indexrelid, 'pg_class') note WHERE successor IS NOT NULL AND note IS NOT NULL
+UNION ALL
+SELECT format('COMMENT ON CONSTRAINT %I ON %s IS %L', b.conname, $2, note)
+FROM old, new, pg_catalog.pg_constraint a, pg_catalog.pg_constraint b, pg_catalog.obj_description(a.oid, 'pg_constraint') note
+WHERE a.conrelid = old.oid AND b.conrelid = new.oid AND note IS NOT NULL
+  AND (a.conname = b.conname OR (a.conindid, b.conindid) IN (SELECT indexrelid, successor::oid FROM indexes))`
 
 // indexNamesQuery passes the names of the old indexes on to their copies.
 const indexNamesQuery = tablePair + `
@@ -197,7 +214,8 @@ func (s swapper) Replace(ctx context.Context, table, oldName, newName string) er
 	if oldName == "" {
 		return definitionError(table, alterTable(ctx, s.conn, newName, "RENAME TO "+table))
 	}
-	handover, err := pairStatements(ctx, s.conn, table, newName, privilegesQuery, sequencesQuery, indexNamesQuery)
+	handover, err := pairStatements(ctx, s.conn, table, newName,
+		privilegesQuery, sequencesQuery, indexOptionsQuery, indexNamesQuery)
 	if err != nil {
 		return err
 	}

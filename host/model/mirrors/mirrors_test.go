@@ -160,7 +160,8 @@ func TestMirrorMigratesItsCopy(t *testing.T) {
 		{"", "a BIGINT int", "a DATE date", "1 resets, was [] []"},
 		{same, "a BIGINT int", "a DATE date", "in a new copy"},
 		{other, "a BIGINT int", "a VARCHAR text", "in a new copy"},
-		{viewed, "a BIGINT int", "b BIGINT int", "the table and its readers"},
+		{viewed, "a BIGINT int", "b BIGINT int", "create it again for the new columns"},
+		{viewed, "a BIGINT int", "a DATE date", "the table and its readers"},
 	} {
 		table := func(column string) descriptor.SourceTable {
 			source := sourceTable("", "t", "id BIGINT", column)
@@ -193,6 +194,41 @@ func TestGuessedRenameWaitsForItsReaders(t *testing.T) {
 	d.refreshAutomatically()
 	if got := d.columns("shop_t"); got != "id a" || len(d.state().Pending) != 1 {
 		t.Errorf("the columns are %s, and %v is pending", got, d.state().Pending)
+	}
+}
+
+func TestNewKeyKeepsTheTypesThatSuitIt(t *testing.T) {
+	for _, c := range []struct{ system, scheme, want string }{
+		{"POSTGRES", "postgres", "[id n s]"}, {"MYSQL", "mysql", "[id n]"}, {"CLICKHOUSE", "https", "[n s]"},
+	} {
+		program := fmt.Sprintf("CREATE CLIENT copy TYPE %s CONFIG {'addr' = '%s://app@copy.invalid/copy?sslmode=disable'};"+
+			"CREATE MIRROR shop FROM MYSQL db TO %[1]s copy", c.system, c.scheme)
+		if c.system == "CLICKHOUSE" {
+			program = shopMirror
+		}
+		d := newMirrorDomain(t, program, sourceTable("", "t", "id BIGINT", "n BIGINT", "s VARCHAR"))
+		d.tables[0].Key = []string{"n", "s"}
+		d.refreshAutomatically()
+		got := mirrors.Tables(d.Catalog, "shop")[0].Inferred.History.Replacement.UnchangedColumns
+		if fmt.Sprint(got) != c.want {
+			t.Errorf("%s: got %v, want %s", c.system, got, c.want)
+		}
+	}
+}
+
+func TestAdviceForABrokenReaderWorks(t *testing.T) {
+	for _, column := range []string{"b BIGINT", "a DATE"} {
+		d := newMirrorDomain(t, shopMirror+"CREATE VIEW v AS SELECT sum(a) FROM shop_t",
+			sourceTable("", "t", "id BIGINT", "a BIGINT"))
+		d.tables[0] = sourceTable("", "t", "id BIGINT", column)
+		d.refreshAutomatically()
+		advice := fmt.Sprint(d.state().Pending)
+		if !strings.Contains(advice, "breaks VIEW v") || !strings.Contains(advice, "drop that reader") {
+			t.Errorf("%s: the advice is %s", column, advice)
+		}
+		d.do("DROP VIEW v")
+		d.do("ALTER MIRROR shop REFRESH")
+		d.do("CREATE VIEW v AS SELECT max(" + column[:1] + ") FROM shop_t")
 	}
 }
 

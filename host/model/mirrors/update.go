@@ -8,6 +8,7 @@ import (
 	"reflect"
 	"slices"
 
+	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model/astutil"
 	"github.com/nervix-go/nervix/host/nspl/ast"
@@ -45,7 +46,7 @@ func (r *refresh) updateMember(old *ast.CreateTable, source descriptor.SourceTab
 		problem = fmt.Sprintf("its copy has values in the new column %q already, so rename or drop that there",
 			r.Occupied[old.DefName()]) + r.remedy("overwrites them")
 	case u.reset != "" && !r.MayReset && r.hasReaders(old.DefName()):
-		problem = u.reset + r.remedy("resets the table and its readers")
+		problem = u.reset + r.resetRemedy(table)
 	case u.reset != "" && r.Obstacle != "":
 		problem = u.reset + ", but " + r.Obstacle
 	case r.Obstacle != "" && ChangesSourceTypes(old, table):
@@ -81,6 +82,22 @@ func (r *refresh) remedy(effect string) string {
 	return "; ALTER MIRROR " + string(r.mirror.DefName()) + " REFRESH " + effect
 }
 
+// resetRemedy says how to apply a change that resets a table with readers. REFRESH fails while one of
+// them does not fit the new columns, and it cannot be corrected before those exist.
+func (r *refresh) resetRemedy(table *ast.CreateTable) string {
+	_, errs := r.validator.TryReplace(table)
+	if len(errs) > 0 {
+		return ", which breaks " + r.brokenReaderRemedy(errs[0])
+	}
+	return r.remedy("resets the table and its readers")
+}
+
+// brokenReaderRemedy takes an error of TryReplace, whose message begins with the name of the reader.
+func (r *refresh) brokenReaderRemedy(cause fault.Diagnostic) string {
+	return cause.Message + "; drop that reader, run ALTER MIRROR " + string(r.mirror.DefName()) +
+		" REFRESH, and create it again for the new columns"
+}
+
 // historyOf returns the history of a member with what the request adds to it.
 func (r *refresh) historyOf(member *ast.CreateTable) descriptor.MirrorHistory {
 	h := member.Inferred.History
@@ -110,7 +127,7 @@ func (r *refresh) planUpdate(member *ast.CreateTable, source descriptor.SourceTa
 	case r.mirror.Target == nil:
 		next = source
 	case canReplaceCopy(r.mirror) && (!inPlace || source.Keyless): // all keyless rows would get new keys
-		next = withNewCopy(old, source)
+		next = withNewCopy(r.mirror, old, source)
 	}
 	u.next = withAliasesOf(stored, next)
 	return u
@@ -183,7 +200,7 @@ func (r *refresh) harmToReaders(table *ast.CreateTable) string {
 	reset, errs := r.validator.TryReplace(table)
 	switch {
 	case len(errs) > 0:
-		return "it has new columns, which a reader cannot take: " + errs[0].Message
+		return "it has new columns, which break " + r.brokenReaderRemedy(errs[0])
 	case len(reset) > 0:
 		return "it has new columns" + r.remedy("resets "+astutil.ObjectOf(reset[0]).String())
 	}

@@ -15,9 +15,10 @@ type ownDefinition struct{ create, describe string }
 
 var mysqlDefinition = ownDefinition{
 	`CREATE TABLE $t (id int PRIMARY KEY, n smallint NOT NULL DEFAULT 7 COMMENT 'it''s DEFAULT NULL',
-		note varchar(30) COLLATE latin1_bin DEFAULT 'x', twice int AS (n * 2) STORED) ROW_FORMAT=COMPACT COMMENT 'mine'`,
+		note varchar(30) COLLATE latin1_bin DEFAULT 'x', twice int AS (n * 2) STORED, UNIQUE KEY pair (n, id))
+		ROW_FORMAT=COMPACT COMMENT 'mine'`,
 	`SELECT column_name, column_type, is_nullable, column_default, column_comment, collation_name, extra, create_options,
-		table_comment FROM information_schema.columns JOIN information_schema.tables USING (table_schema, table_name)
+		column_key, table_comment FROM information_schema.columns JOIN information_schema.tables USING (table_schema, table_name)
 		WHERE table_schema = database() AND column_name <> 'id' ORDER BY 1 LIMIT 99`,
 }
 
@@ -25,18 +26,22 @@ var ownDefinitions = map[string]ownDefinition{
 	"mysql": mysqlDefinition, "mariadb": mysqlDefinition,
 	"postgres": {
 		`CREATE TABLE $t (id int PRIMARY KEY, n smallserial, note varchar(30) COLLATE "C" DEFAULT 'x',
-			twice int GENERATED ALWAYS AS (n * 2) STORED) WITH (fillfactor = 70);
+			twice int GENERATED ALWAYS AS (n * 2) STORED NOT NULL, CONSTRAINT pair UNIQUE (n, id)) WITH (fillfactor = 70);
+		COMMENT ON INDEX pair IS 'index'; COMMENT ON CONSTRAINT pair ON $t IS 'constraint';
 		COMMENT ON TABLE $t IS 'mine'; COMMENT ON COLUMN $t.n IS 'it''s';
 		ALTER TABLE $t ALTER note SET STORAGE MAIN, ALTER note SET COMPRESSION pglz, ALTER n SET STATISTICS 5,
-			ALTER n SET (n_distinct = 3), REPLICA IDENTITY FULL`,
+			ALTER n SET (n_distinct = 3), REPLICA IDENTITY FULL, CLUSTER ON pair`,
 		`SELECT attname, atttypid, atttypmod, attcollation, attnotnull, attstorage, attcompression, attstattarget, attoptions,
-			pg_get_expr(adbin, adrelid), col_description(c.oid, attnum), obj_description(c.oid), reloptions, relreplident
+			pg_get_expr(adbin, adrelid), col_description(c.oid, attnum), obj_description(c.oid), reloptions, relreplident,
+			(SELECT obj_description(indexrelid) || obj_description(k.oid) FROM pg_index
+				JOIN pg_constraint k ON conindid = indexrelid WHERE indrelid = c.oid AND indisclustered) AS pair
 		FROM pg_class c JOIN pg_attribute ON attrelid = c.oid LEFT JOIN pg_attrdef ON (adrelid, adnum) = (c.oid, attnum)
 		WHERE relnamespace = 'public'::regnamespace AND relkind = 'r' AND attnum > 1 ORDER BY 1`,
 	},
 	"clickhouse": {
 		`CREATE TABLE $t (id Int64, n Int16 DEFAULT 7 COMMENT 'it''s' CODEC(ZSTD(3)), note LowCardinality(String),
-			twice Int64 MATERIALIZED n * 2, _version UInt64, _deleted UInt8) ENGINE = ReplacingMergeTree(_version, _deleted)
+			twice Int64 MATERIALIZED n * 2, pair Tuple(a Int16, b Int16) MATERIALIZED (n, n),
+			_version UInt64, _deleted UInt8) ENGINE = ReplacingMergeTree(_version, _deleted)
 		ORDER BY id PARTITION BY cityHash64(id) % 2 TTL toDate('2100-01-01') + n SETTINGS old_parts_lifetime = 77 COMMENT 'mine'`,
 		`SELECT c.name, type, default_expression, compression_codec, c.comment, t.comment, partition_key,
 			engine_full LIKE '%TTL%lifetime = 77%'
