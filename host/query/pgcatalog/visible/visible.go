@@ -46,8 +46,8 @@ func Definitions(
 		if ast.IsPrivate(def) {
 			continue
 		}
-		if name := string(def.DefName()); ast.SessionOf(def.DefName()) != "" {
-			if !strings.HasPrefix(name, temporary+".") {
+		if ast.SessionOf(def.DefName()) != "" {
+			if !strings.HasPrefix(string(def.DefName()), temporary+".") {
 				continue
 			}
 			d.TemporarySchema = temporary
