@@ -216,7 +216,7 @@ func (s *session) requeue(ctx context.Context, kept []string) error {
 	s.revertDefinitions()
 	for _, text := range kept {
 		if _, err := s.queue(ctx, text); err != nil {
-			// A native transaction goes on after an error, and must not commit a part. See errDefinitionsLost.
+			// A native transaction continues after an error, and must not commit a part. See errDefinitionsLost.
 			s.revertDefinitions()
 			s.txn.queued = kept
 			return unlocated(err)

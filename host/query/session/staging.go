@@ -67,7 +67,7 @@ func (s *session) stageTable(ctx context.Context, draft *ddl.Draft, table *ast.C
 		return err
 	}
 	err := s.rewriteTable(ctx, draft.NewRewrite(table))
-	if err != nil && !s.options.Postgres { // the transaction goes on, so no half of the swap may stay queued
+	if err != nil && !s.options.Postgres { // the transaction continues, so no half of the swap may stay queued
 		return cmp.Or(s.requeue(ctx, queued), err)
 	}
 	return err
