@@ -79,24 +79,6 @@ func (s *session) noteDialect(stmt ast.Statement) {
 	}
 }
 
-// warnOfEscapedLike warns, in DuckDB's dialect, of a constant pattern that PostgreSQL reads differently.
-func (s *session) warnOfEscapedLike(stmt ast.Statement, text string) {
-	if !s.options.Postgres || !strings.Contains(text, `\`) || s.isPostgres() {
-		return
-	}
-	found := false
-	ast.InspectSQL(stmt, func(node any) bool {
-		if e, ok := node.(*ast.SQLExpr); ok && e.Kind == ast.SQLOperator && len(e.Args) == 2 {
-			isLike := strings.HasSuffix(e.Text, "like") || strings.Contains(e.Text, "~~")
-			found = found || isLike && strings.Contains(e.Args[1].Text, `\`)
-		}
-		return !found
-	})
-	if found {
-		s.notice(fault.SQLUnsupported, `unlike in PostgreSQL, a backslash in LIKE is an ordinary character; add ESCAPE '\'`)
-	}
-}
-
 // returnsJoinedColumns reports whether PostgreSQL would also return the columns of FROM or USING.
 func returnsJoinedColumns(stmt ast.Statement) bool {
 	isStar := func(item ast.SelectItem) bool { return item.Expr.Kind == ast.SQLStar && item.Expr.Star.Of == nil }

@@ -103,6 +103,8 @@ type session struct {
 	// dialect is that of a domain whose stored text is dialectText.
 	dialect     ast.Dialect
 	dialectText string
+	// warned tells which of dialectDifferences the client has been warned of.
+	warned [len(dialectDifferences)]bool
 	// named has the statements of PREPARE.
 	named map[string]*namedStatement
 	// preparedZone is the zone of one of those while it is compiled again.

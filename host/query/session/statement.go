@@ -114,7 +114,7 @@ func (s *session) prepareOrdinary(ctx context.Context, text string, declared []q
 		return s.prepareTableCommand(ctx, written, declared)
 	}
 	stmt := written.stmt
-	s.warnOfEscapedLike(stmt, text)
+	s.warnOfDifferences(ctx, stmt, text)
 	explain, _ := stmt.(*ast.Explain)
 	explainsQuery := explain != nil && isQuery(explain.Statement) && explain.Format != ast.FormatJSON
 	if !explainsQuery && !s.usesRows(ctx, stmt) {
