@@ -136,6 +136,8 @@ type Resolver struct {
 	Written func(table ident.Name) bool
 	// Postgres is set in that dialect, where a view has a time zone.
 	Postgres bool
+	// Eager makes Bind also return the errors for the relations of the draft that are not mentioned.
+	Eager bool
 
 	// current caches isCurrent.
 	current  map[ident.Name]bool
@@ -147,11 +149,19 @@ func (r *Resolver) Bind(mentions []Mention) (bindings Bindings, _ error) {
 	if slices.ContainsFunc(r.Draft.pending, affectsAnyStatement) {
 		return nil, ErrUncommitted
 	}
+	if r.Eager {
+		if err := r.checkAllBindable(); err != nil {
+			return nil, err
+		}
+	}
 	committed := r.Draft.Committed().Catalog()
 	for i, m := range mentions {
 		// literal is the object that the executor would take the written name for.
 		written := m.written()
 		name, literal := r.Names.Find(written.Text), committed.InputName(&ast.FromItem{Name: written})
+		if !r.Postgres { // DuckDB has further qualifiers, such as main
+			name = r.Draft.Catalog.InputName(&ast.FromItem{Name: written})
+		}
 		if r.Draft.awaitsCommit(name) {
 			return nil, ErrUncommitted
 		}
@@ -173,6 +183,25 @@ func (r *Resolver) Bind(mentions []Mention) (bindings Bindings, _ error) {
 	return bindings, nil
 }
 
+// checkAllBindable fails if any table or view needs to be staged or committed before it can be read.
+func (r *Resolver) checkAllBindable() error {
+	if !r.Draft.Complete() {
+		return ErrUncommitted
+	}
+	for def := range r.Draft.Catalog.OfKind(ident.KindView) {
+		view, ok := def.(*ast.CreateView)
+		if ok && r.Draft.Stored(view) == nil && (!r.Draft.canExpand(view) || hasUnnamedColumn(view)) {
+			return ErrUncommitted
+		}
+	}
+	for table := range r.Draft.Catalog.OfKind(ident.KindTable) {
+		if _, err := r.bind(table.DefName(), true); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // bind returns the binding for an object of the draft. inFrom means that a subquery can replace it.
 func (r *Resolver) bind(name ident.Name, inFrom bool) (Binding, error) {
 	def := r.Draft.Catalog.Relation(name)
@@ -191,6 +220,9 @@ func (r *Resolver) bind(name ident.Name, inFrom bool) (Binding, error) {
 		return Binding{}, UnstagedError{def}
 	case *ast.CreateView:
 		isReadable := r.isCurrent(name) && r.Draft.Catalog.ResultTable(name) != nil // a view of constants stores nothing
+		if stored == nil && !r.Postgres && hasUnnamedColumn(def) {
+			return Binding{}, ErrUncommitted
+		}
 		if inFrom && !isReadable && r.Draft.canExpand(def) {
 			q, err := r.expand(def)
 			return Binding{name: name, query: q}, err
@@ -200,6 +232,15 @@ func (r *Resolver) bind(name ident.Name, inFrom bool) (Binding, error) {
 		}
 	}
 	return Binding{name: name, stored: stored.DefName()}, nil
+}
+
+// hasUnnamedColumn reports whether a view selects an expression without an alias. In DuckDB's dialect, the
+// view and its query give that column different names.
+func hasUnnamedColumn(view *ast.CreateView) bool {
+	isUnnamed := func(item ast.SelectItem) bool {
+		return item.Alias.Text == "" && item.Expr.Kind != ast.SQLColumn && item.Expr.Kind != ast.SQLStar
+	}
+	return len(view.Query.Selects) > 0 && slices.ContainsFunc(view.Query.Selects[0].Items, isUnnamed)
 }
 
 // isCurrent reports whether the committed rows of a relation are those that the transaction must see.

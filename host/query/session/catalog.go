@@ -89,6 +89,7 @@ func (s *session) visibleDefinitions(ctx context.Context) (*pgcatalog.Definition
 		return nil, err
 	}
 	if s.usesDraft() {
+		s.txn.observed = len(s.txn.queued)
 		draft, err := s.currentDraft(ctx, ident.RightRead)
 		if err != nil {
 			return nil, err

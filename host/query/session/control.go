@@ -144,6 +144,8 @@ func (s *session) executeControl(
 		err = s.commitDefinitionsEarly(ctx)
 	case !t.explicit:
 		s.revertDefinitions()
+	default:
+		err = s.commitForReport(ctx, stmt)
 	}
 	if err != nil {
 		return out, err
@@ -318,7 +320,7 @@ func (s *session) commitDefinitions(ctx context.Context) error {
 		return unlocated(err)
 	}
 	s.noteWarnings(out)
-	t.queued, t.draft, t.classified = nil, nil, 0
+	t.queued, t.draft, t.classified, t.observed = nil, nil, 0, 0
 	for i := range t.savepoints {
 		t.savepoints[i].queued = 0
 	}

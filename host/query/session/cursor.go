@@ -54,6 +54,11 @@ func (s *session) prepareDeclare(
 		case s.cursors == nil:
 			s.cursors = map[string]*cursor{}
 		}
+		if c.hold && s.txn.staged > 0 { // COMMIT renames the staged tables, which interrupts their readers
+			if _, err := s.tryEarlyCommit(ctx); err != nil {
+				return query.Result{}, err
+			}
+		}
 		result, err := inner.run(ctx, query.Call{Arguments: call.Arguments})
 		if err != nil {
 			return query.Result{}, err

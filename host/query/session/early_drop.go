@@ -68,6 +68,42 @@ func (p *planned) needsCommit(at revision, err error) bool {
 	return err != nil && codeOf(err) == fault.SQLUnsupported
 }
 
+// maxStagedTables limits the tables that a transaction of DuckDB's dialect stages. Each one plans the whole
+// queue again, so restoring a dump would take many times longer than with early commits.
+const maxStagedTables = 10
+
+// prefersEarlyCommit reports whether staging a table could fail a transaction of DuckDB's dialect that
+// succeeds with an early commit.
+func (s *session) prefersEarlyCommit(draft *ddl.Draft, table *ast.CreateTable) bool {
+	if s.settings.readOnly || s.txn.staged >= maxStagedTables {
+		return true
+	}
+	// A table that has gained a column would be copied, which conflicts with every other writer.
+	stored := draft.Stored(table)
+	if stored != nil && !isNewTable(stored.DefName()) {
+		return true
+	}
+	// Several clients may start with CREATE TABLE IF NOT EXISTS, and only one staged table can get the name.
+	isUnconditional := func(stmt ast.Statement) bool {
+		def, ok := stmt.(ast.Definition)
+		return !ok || !def.Head().IfNotExists
+	}
+	return !slices.ContainsFunc(parseQueued(s.txn.queued), isUnconditional)
+}
+
+// tryEarlyCommit commits the queued definitions in DuckDB's dialect, unless a rollback could then lose a
+// table and its copy.
+func (s *session) tryEarlyCommit(ctx context.Context) (committed bool, _ error) {
+	if s.isPostgres() {
+		return false, nil
+	}
+	err := s.commitDefinitionsEarly(ctx)
+	if err != nil && codeOf(err) == fault.TransactionActive {
+		return false, nil
+	}
+	return err == nil, err
+}
+
 // prepareEarlyCommit checks that the queued definitions may be committed before the writes, and sets
 // their fence. It returns what they change.
 func (s *session) prepareEarlyCommit(ctx context.Context) (relationChanges, error) {
@@ -86,11 +122,6 @@ func (s *session) prepareEarlyCommit(ctx context.Context) (relationChanges, erro
 		return changes, query.NewError(fault.TransactionActive,
 			"this statement depends on queued definitions that take effect only at COMMIT", "COMMIT before this statement")
 	}
-	if t.hasStaged && t.explicit {
-		if err := t.checkEarlyReplacements(changes); err != nil {
-			return changes, err
-		}
-	}
 	if err := t.checkEarlyDrops(graph, changes); err != nil {
 		return changes, err
 	}
@@ -98,19 +129,6 @@ func (s *session) prepareEarlyCommit(ctx context.Context) (relationChanges, erro
 		return changes, err
 	}
 	return changes, s.commitFence(ctx, t.definitions, statements)
-}
-
-// checkEarlyReplacements fails if the changes drop, rename or replace a relation from before the
-// transaction. A staged table could take its place, and would be empty after a ROLLBACK.
-func (t *transaction) checkEarlyReplacements(changes relationChanges) error {
-	for _, name := range slices.Sorted(maps.Keys(changes.replaced)) {
-		if ast.SessionOf(name) == "" && t.original.Catalog().Relation(name) != nil {
-			return query.NewError(fault.TransactionActive,
-				"this statement needs the queued definitions committed, and ROLLBACK could not undo "+changes.replaced[name],
-				"COMMIT before this statement")
-		}
-	}
-	return nil
 }
 
 // checkEarlyDrops fails if the changes drop, rename or reset a relation that the buffered writes have
@@ -124,9 +142,12 @@ func (t *transaction) checkEarlyDrops(graph *model.Graph, changes relationChange
 	for _, r := range t.reads {
 		name := r.NameIn(graph)
 		action := changes.replaced[name]
-		recreated := changes.dropped[name] && changes.origins[name] == createdTable
+		origin := changes.origins[name]
+		stagedAsItself := isNewTable(origin) && ast.LastPart(string(origin)) == ast.LastPart(string(name))
+		recreated := changes.dropped[name] && (origin == createdTable || stagedAsItself)
 		copied := r.Copied() || r.MayBeCopied() && !recreated
-		if action != "" && copied && r.NameIn(t.original) != "" {
+		original := r.NameIn(t.original)
+		if action != "" && copied && original != "" && !isNewTable(original) {
 			return query.NewError(fault.TransactionActive,
 				"this statement would commit "+action+" before the writes that have copied its rows",
 				"COMMIT before this statement, or drop and rename at the end of the transaction")
@@ -139,10 +160,10 @@ func (t *transaction) checkEarlyDrops(graph *model.Graph, changes relationChange
 // reads rows that the transaction has written. Those may be the only copy of the dropped rows.
 func (p *planned) noteCopyBack() {
 	t := &p.session.txn
-	if len(t.queued) == 0 || !t.hasWrites() {
+	if len(t.queued) == 0 || !t.hasWrites() || p.session.isPostgres() {
 		return
 	}
-	ast.InspectSQL(p.stmt, func(node any) bool {
+	ast.InspectSQL(p.written, func(node any) bool {
 		item, ok := node.(*ast.FromItem)
 		if ok && t.writes.HasWritten(ident.Name(strings.ToLower(item.Name.Unqualified().Text))) {
 			t.reads = t.reads.AssumeCopied()
@@ -156,7 +177,7 @@ func (p *planned) noteCopyBack() {
 func (t *transaction) checkEarlySwaps(graph *model.Graph, changes relationChanges) error {
 	for _, name := range slices.Sorted(maps.Keys(changes.origins)) {
 		former := ast.AsWritableTable(t.original.Catalog().Relation(name))
-		if former == nil {
+		if former == nil || isNewTable(name) {
 			continue
 		}
 		// The former table was renamed if it still exists after the changes.
@@ -166,7 +187,11 @@ func (t *transaction) checkEarlySwaps(graph *model.Graph, changes relationChange
 		}
 		origin := changes.origins[name]
 		successor := ast.AsWritableTable(graph.Catalog().Relation(origin))
-		isNew := origin == createdTable || successor != nil && write.SameTable(t.original, successor) == nil
+		isNew := isNewTable(origin)
+		if successor != nil {
+			first := write.SameTable(t.original, successor)
+			isNew = first == nil || isNewTable(first.DefName())
+		}
 		if isNew {
 			return query.NewError(fault.TransactionActive,
 				"this statement would commit an empty table under the name of the renamed TABLE "+string(name),

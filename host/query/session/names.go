@@ -100,6 +100,8 @@ func (s *session) bindNames(ctx context.Context, right ident.Right, mentions []d
 		draft := s.draftAt(at)
 		resolver := ddl.Resolver{Names: s.namesIn(draft.Catalog), Draft: draft, Written: s.txn.writes.HasWritten}
 		resolver.Postgres = s.isPostgres()
+		// Staging a table later would release the snapshot that this statement takes.
+		resolver.Eager = !resolver.Postgres && s.keepsSnapshot() && s.txn.snapshot == nil
 		bindings, err := resolver.Bind(mentions)
 		switch unstaged, ok := errors.AsType[ddl.UnstagedError](err); {
 		case ok && !slices.Contains(staged, unstaged.Table.DefName()):
@@ -112,6 +114,7 @@ func (s *session) bindNames(ctx context.Context, right ident.Right, mentions []d
 			s.txn.reads = s.txn.reads.AssumeCopied()
 			err = s.commitDefinitionsEarly(ctx)
 		default:
+			s.txn.observed = len(s.txn.queued)
 			return at, bindings, err
 		}
 		if err != nil {

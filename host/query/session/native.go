@@ -332,6 +332,9 @@ func (s *session) controlInWriter(ctx context.Context, r Request) (out control.O
 		return out, query.NewError(fault.TransactionActive, "a transaction is already open", "COMMIT or REVERT it first")
 	}
 	if ast.TraitsOf(r.Statement).Reads() {
+		if err := s.commitForReport(ctx, r.Statement); err != nil {
+			return out, err
+		}
 		read := control.Request{User: r.User, Domain: r.Domain, Text: r.Text, Transaction: s.txn.definitions}
 		out = s.config.Control.Execute(ctx, read)
 		if len(out.Diagnostics) > 0 {

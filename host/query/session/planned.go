@@ -105,6 +105,7 @@ func (p *planned) authorize(ctx context.Context) (revision, error) {
 			return revision{}, err
 		}
 	}
+	p.noteCopyBack()
 	if _, namesRelay := p.written.(*ast.CreateSubscription); !withoutDomain && !namesRelay && s.usesDraft() {
 		at, err := p.translate(ctx)
 		if s.isPostgres() || !p.needsCommit(at, err) {
@@ -113,7 +114,6 @@ func (p *planned) authorize(ctx context.Context) (revision, error) {
 	}
 	p.stmt, p.bindings, p.options.CacheKey = p.written, nil, p.text // USE may have left such a domain
 	p.boundGraph, p.boundSettings = nil, nil
-	p.noteCopyBack()
 	err := s.commitDefinitionsEarly(ctx)
 	if err != nil && codeOf(err) == fault.TransactionActive && p.isIndependentOfQueued(ctx) {
 		err = nil // the definitions stay queued, and are committed after the writes

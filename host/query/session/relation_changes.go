@@ -29,6 +29,9 @@ const (
 	createdTable ident.Name = "\x00"
 )
 
+// isNewTable reports whether an origin is a table of the transaction itself, which may be staged.
+func isNewTable(origin ident.Name) bool { return origin == createdTable || ast.SessionOf(origin) != "" }
+
 // changesOf follows the names of relations through some statements. graph has the definitions before them.
 func changesOf(graph *model.Graph, statements []ast.Statement) relationChanges {
 	c := relationChanges{

@@ -37,7 +37,8 @@ func (s *session) createStaged(ctx context.Context, table ast.CreateTable) (iden
 	s.stagedTables++
 	namespace := fmt.Sprint(ast.StagingPrefix, s.ownerTag, "_", s.stagedTables)
 	table.Name.Name, table.Writable = ast.InNamespace(namespace, ast.LastPart(string(table.DefName()))), true
-	s.txn.hasStaged, s.ownsObjects = true, true
+	s.txn.staged++
+	s.ownsObjects = true
 	text := print.Statement(&table)
 	if s.isPostgres() {
 		text = ddl.WithFixedInstants(text, s.settings.zone)
@@ -55,6 +56,11 @@ func (s *session) createStaged(ctx context.Context, table ast.CreateTable) (iden
 
 // stageTable gives a table of the draft a place for its rows.
 func (s *session) stageTable(ctx context.Context, draft *ddl.Draft, table *ast.CreateTable) error {
+	if s.prefersEarlyCommit(draft, table) {
+		if committed, err := s.tryEarlyCommit(ctx); committed || err != nil {
+			return err
+		}
+	}
 	queued := slices.Clone(s.txn.queued)
 	for i, stmt := range parseQueued(queued) {
 		create, ok := stmt.(*ast.CreateTable)

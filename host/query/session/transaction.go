@@ -57,13 +57,15 @@ type transaction struct {
 	// draft is nil, or has the effect of queued[:drafted].
 	draft   *ddl.Draft
 	drafted int
+	// observed is the length of queued when a query or write last used the draft.
+	observed int
 	// queueClass is that of queued[:classified].
 	queueClass queueClass
 	classified int
 	// owner lists a native transaction as a session while it has staged tables, so that CleanUp keeps them.
 	owner *activity.Session
-	// hasStaged means that the transaction may leave staged tables behind.
-	hasStaged bool
+	// staged counts the tables that the transaction has tried to stage, and so may leave behind.
+	staged int
 	// hasMarker is set once COMMIT has created the commit marker.
 	hasMarker bool
 	// writeSavepoint is session.lastSavepoint at the last write that has not been undone.
@@ -212,7 +214,7 @@ func (s *session) startNext() {
 	s.txn.snapshot.release()
 	s.txn.writes.Discard()
 	s.releaseWrites()
-	if s.txn.hasStaged {
+	if s.txn.staged > 0 {
 		s.dropOwned(ast.StagingPrefix)
 	}
 	if s.txn.owner != nil {
