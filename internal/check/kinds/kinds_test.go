@@ -30,8 +30,9 @@ var outside = []string{"bench/", "test/", "internal/", "examples/", "plugins/con
 var beyond = map[ident.Kind][]string{
 	ident.KindIngestor: append([]string{"host/cluster/standby/", "host/engine/", "host/registry/", "host/storage/state/", "host/edge/ingest/",
 		"host/operator/letters/", "host/query/store/source_scan.go", "host/session/rows/", "plugins/verify/"}, commandPath...),
-	ident.KindEmitter: append([]string{"host/engine/", "host/registry/", "host/session/rows/", "plugins/verify/"}, commandPath...),
-	ident.KindWASM:    append([]string{"host/storage/state/", "host/cluster/", "host/storage/checkpoints/", "wasm/", "host/engine/wasmop/", "host/operator/recovery.go", "host/operator/invoker/"}, commandPath...),
+	ident.KindEmitter: append([]string{"host/engine/", "host/registry/", "host/query/ddl/pending.go",
+		"host/session/rows/", "plugins/verify/"}, commandPath...),
+	ident.KindWASM: append([]string{"host/storage/state/", "host/cluster/", "host/storage/checkpoints/", "wasm/", "host/engine/wasmop/", "host/operator/recovery.go", "host/operator/invoker/"}, commandPath...),
 
 	ident.KindJunction:     {"host/operator/generator/"},
 	ident.KindReingestor:   {"host/model/pushdown.go", "host/model/generations/handover.go", "host/query/store/"}, // the keys of views
