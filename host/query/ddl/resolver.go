@@ -138,6 +138,8 @@ type Resolver struct {
 	Postgres bool
 	// Eager makes Bind also return the errors for the relations of the draft that are not mentioned.
 	Eager bool
+	// CommitsViews makes a new view fail with ErrUncommitted. Its query would fail for a row that the view skips.
+	CommitsViews bool
 
 	// current caches isCurrent.
 	current  map[ident.Name]bool
@@ -220,7 +222,7 @@ func (r *Resolver) bind(name ident.Name, inFrom bool) (Binding, error) {
 		return Binding{}, UnstagedError{def}
 	case *ast.CreateView:
 		isReadable := r.isCurrent(name) && r.Draft.Catalog.ResultTable(name) != nil // a view of constants stores nothing
-		if stored == nil && !r.Postgres && hasUnnamedColumn(def) {
+		if stored == nil && (r.CommitsViews || !r.Postgres && hasUnnamedColumn(def)) {
 			return Binding{}, ErrUncommitted
 		}
 		if inFrom && !isReadable && r.Draft.canExpand(def) {

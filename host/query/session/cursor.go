@@ -54,7 +54,8 @@ func (s *session) prepareDeclare(
 		case s.cursors == nil:
 			s.cursors = map[string]*cursor{}
 		}
-		if c.hold && s.txn.staged > 0 { // COMMIT renames the staged tables, which interrupts their readers
+		// Any commit of the definitions renames the staged tables, which interrupts their readers.
+		if t := &s.txn; t.staged > 0 && (c.hold || t.draft != nil && !replacesExisting(t.draft, t.queued)) {
 			if _, err := s.tryEarlyCommit(ctx); err != nil {
 				return query.Result{}, err
 			}

@@ -27,7 +27,8 @@ import (
 type queueClass uint8
 
 const (
-	// ordinaryQueue needs one after BEGIN. A request without BEGIN is not worth the staging.
+	// ordinaryQueue needs one after BEGIN, under READ COMMITTED. A request without BEGIN is not worth the
+	// staging, and a later early commit would end the snapshot of REPEATABLE READ.
 	ordinaryQueue queueClass = iota
 	// replacesRows always needs one, because it drops or renames a writable table.
 	replacesRows

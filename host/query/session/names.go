@@ -43,7 +43,7 @@ func (s *session) usesDraft() bool {
 		}
 		t.queueClass, t.classified = classifyQueue(graph, parseQueued(t.queued)), len(t.queued)
 	}
-	return t.queueClass == replacesRows || t.queueClass == ordinaryQueue && t.explicit
+	return t.queueClass == replacesRows || t.queueClass == ordinaryQueue && t.explicit && !s.keepsSnapshot()
 }
 
 // draftAt returns the definitions of a revision after those that the transaction has queued.
@@ -100,6 +100,7 @@ func (s *session) bindNames(ctx context.Context, right ident.Right, mentions []d
 		draft := s.draftAt(at)
 		resolver := ddl.Resolver{Names: s.namesIn(draft.Catalog), Draft: draft, Written: s.txn.writes.HasWritten}
 		resolver.Postgres = s.isPostgres()
+		resolver.CommitsViews = !resolver.Postgres && !replacesExisting(draft, s.txn.queued)
 		// Staging a table later would release the snapshot that this statement takes.
 		resolver.Eager = !resolver.Postgres && s.keepsSnapshot() && s.txn.snapshot == nil
 		bindings, err := resolver.Bind(mentions)
