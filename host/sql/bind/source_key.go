@@ -115,6 +115,9 @@ func (b *Binder) typedSourceOperands(op string, operands []*plan.Expr) []*plan.E
 	if origin == nil {
 		return operands
 	}
+	if origin.Comparison == compareMixed && (hasExact || hasInterval) { // the implicit cast would hide the origin
+		b.newSourceComparer().warnOfText(origin)
+	}
 
 	// ANY becomes a lambda, in which the elements of a constant list no longer count as constants.
 	// A query that runs once keeps its equality, which may look up a key.
@@ -165,7 +168,25 @@ func (b *Binder) callWithSources(call func(string, ...*plan.Expr) *plan.Expr, na
 			return plan.Case(b.Operator("=", keys...), plan.Null(args[0].Type), args[0])
 		}
 	}
+	if len(b.sourceColumns) > 0 && (name == "coalesce" || name == "ifnull") {
+		args = b.numbersAsText(args)
+	}
 	return call(name, b.unpaddedArguments(name, args)...)
+}
+
+// numbersAsText casts the integers and decimals among some values to text, if the others are a source's numbers.
+func (b *Binder) numbersAsText(values []*plan.Expr) []*plan.Expr {
+	origin := b.sourceTracer().originOf(slices.DeleteFunc(slices.Clone(values), isExactNumber)...)
+	if origin == nil || origin.Comparison != descriptor.CompareNumber {
+		return values
+	}
+	values = slices.Clone(values)
+	for i, value := range values {
+		if isExactNumber(value) {
+			values[i] = b.Fold(b.PostgresCast(value, plan.TypeOf(types.String), 0, false)) // it prints 0.5, not .5
+		}
+	}
+	return values
 }
 
 // textFunctions are the functions and operators for which PostgreSQL casts a char(n) to text. Others,
@@ -260,7 +281,7 @@ func (c sourceComparer) checkCollation(origin *descriptor.SourceColumn, ordering
 	if origin == nil || c.warned[origin] || c.env.AdHoc != nil {
 		return
 	}
-	if origin.Comparison == descriptor.CompareOpaque && ordering {
+	if origin.Comparison == compareMixed || origin.Comparison == descriptor.CompareOpaque && ordering {
 		c.warnOfText(origin)
 	}
 	if origin.Comparison == descriptor.CompareInsensitive || origin.Comparison == descriptor.CompareCollated && ordering {

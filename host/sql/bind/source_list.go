@@ -58,12 +58,21 @@ func selectsElements(e *plan.Expr) bool {
 		"sql_list_sort", "sql_list_distinct", "sql_list_intersect", "sql_list_repeat", "sql_flatten", "not_null")
 }
 
+func isExactNumber(e *plan.Expr) bool { return e.Type.Scalar.Integer() || e.Is(types.Decimal) }
+
+// isNumberText reports whether e is an integer or decimal as text, which is valid as a source's number.
+func isNumberText(e *plan.Expr) bool {
+	return e.Op == plan.OpCast && e.Is(types.String) && isExactNumber(e.Args[0])
+}
+
 // originOfElements returns the origin of a list that joins some values or lists, or of a choice among
 // them. It is opaque if they have no common one.
 func (c sourceComparer) originOfElements(values []*plan.Expr) *descriptor.SourceColumn {
 	// Tracing each value only once keeps the cost of nested lists linear.
 	traced := sourceComparer{Binder: c.Binder, origins: map[*plan.Column]*descriptor.SourceColumn{}}
-	values = slices.Clone(values)
+	count := len(values)
+	values = slices.DeleteFunc(slices.Clone(values), isNumberText)
+	hasNumbers := len(values) < count
 	for i, value := range values {
 		if !isWrittenConstant(value) {
 			column := &plan.Column{Type: value.Type}
@@ -71,7 +80,8 @@ func (c sourceComparer) originOfElements(values []*plan.Expr) *descriptor.Source
 			values[i] = plan.Read(column)
 		}
 	}
-	if origin := traced.originOfChoice(values); origin != nil {
+	origin := traced.originOfChoice(values)
+	if origin != nil && (!hasNumbers || isText(origin) || origin.Comparison == descriptor.CompareNumber) {
 		return origin
 	}
 	return traced.opaqueOrigin(values)

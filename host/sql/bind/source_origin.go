@@ -18,6 +18,25 @@ import (
 // The origin of a value is the source column whose descriptor.Comparison applies to it. That of a list
 // applies to its elements.
 
+// compareMixed is the comparison of a value that may be a source's number or interval, or some other
+// text. Unlike with descriptor.CompareOpaque, even equality can differ from the source's, as for 4 and 4.0.
+const compareMixed descriptor.Comparison = "mixed"
+
+// isOpaque reports whether a query cannot reproduce the order of a column.
+func isOpaque(c *descriptor.SourceColumn) bool {
+	return c.Comparison == descriptor.CompareOpaque || c.Comparison == compareMixed
+}
+
+// asOpaque returns the origin of a value that may be one of c, but has to be compared as text.
+func asOpaque(c *descriptor.SourceColumn) *descriptor.SourceColumn {
+	switch c.Comparison {
+	case descriptor.CompareNumber, descriptor.CompareInterval, compareMixed:
+		return &descriptor.SourceColumn{Name: c.Name, Comparison: compareMixed}
+	default:
+		return &descriptor.SourceColumn{Name: c.Name, Comparison: descriptor.CompareOpaque}
+	}
+}
+
 // sourceTracer returns a comparer that knows the origins of what has been bound so far. Casts and
 // operators need them before the plan is complete.
 func (b *Binder) sourceTracer() sourceComparer {
@@ -271,8 +290,8 @@ func (c sourceComparer) ownOrigin(e *plan.Expr) *descriptor.SourceColumn {
 func (c sourceComparer) opaqueOrigin(values []*plan.Expr) *descriptor.SourceColumn {
 	for _, value := range values {
 		origin := c.ownOrigin(value)
-		if origin != nil && (!isText(origin) || origin.Comparison == descriptor.CompareOpaque) {
-			return &descriptor.SourceColumn{Name: origin.Name, Comparison: descriptor.CompareOpaque}
+		if origin != nil && (!isText(origin) || isOpaque(origin)) {
+			return asOpaque(origin)
 		}
 	}
 	return nil
@@ -288,7 +307,7 @@ func (b *Binder) withoutOrigin(value *plan.Expr) *plan.Expr {
 	if origin != nil && origin.Comparison == descriptor.ComparePadded {
 		return b.mapElements(value, b.withoutPadding)
 	}
-	if origin == nil || isText(origin) {
+	if origin == nil || isText(origin) && origin.Comparison != compareMixed {
 		return value
 	}
 	return b.mapElements(value, func(x *plan.Expr) *plan.Expr { return b.Operator("||", x, plan.String("")) })
@@ -308,7 +327,7 @@ func (c sourceComparer) originOfChoice(values []*plan.Expr) *descriptor.SourceCo
 		isValid := slices.Contains(origin.Labels, value.Text) ||
 			origin.Labels == nil && strings.ContainsAny(value.Text, "0123456789")
 		if value.Op == plan.OpLiteral && !isText(origin) && !isValid {
-			return &descriptor.SourceColumn{Name: origin.Name, Comparison: descriptor.CompareOpaque}
+			return asOpaque(origin)
 		}
 	}
 	return origin

@@ -35,6 +35,8 @@ CREATE FUNCTION list_max(anyarray) RETURNS anyelement LANGUAGE sql AS 'SELECT ma
 		"SELECT id, (greatest(ns, ARRAY[ns[2]]))[1] AS a, (n, id) > (10, 0) AS b FROM $t WHERE id <> 2",
 		"SELECT (array_agg(DISTINCT level ORDER BY level DESC))[1] AS a FROM $t",
 		"SELECT max(x) AS a FROM $t, LATERAL (VALUES (n), (ns[1])) AS v(x)",
+		"SELECT max(x) AS a, count(DISTINCT x) AS b FROM (SELECT ns[2] AS x FROM $t UNION ALL SELECT id * 10 FROM $t) AS s",
+		"SELECT id, coalesce(ns[3], 7) < 10 AS a, coalesce(ns[3], id) < 10 AS b FROM $t",
 		"SELECT id, n IN (SELECT id * 10 FROM $t) AS a, id * 10 IN (SELECT n FROM $t) AS b, " +
 			"(n, id) IN ((10, 1), (20, 3)) AS c, CASE n WHEN 10 THEN 1 ELSE 0 END AS d, nullif(n, 10) AS e FROM $t",
 		"SELECT id, length(codes[1]) AS a, codes[1] || 'x' AS b, upper(codes[1]) = 'A' AS c, " +

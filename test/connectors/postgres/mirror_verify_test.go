@@ -169,7 +169,9 @@ INSERT INTO t VALUES (1, 9.5, '9 days', 'medium', 'a'), (2, 100, '10 days', 'hig
 		"SELECT max(x.n) AS a FROM (SELECT {'n': n} AS x FROM shop_t) AS y",
 		"SELECT array_agg(DISTINCT n) AS a FROM shop_t",
 		"SELECT mode(n) AS a FROM shop_t",
-		"SELECT max(n) AS a FROM (SELECT n FROM shop_t UNION ALL SELECT id FROM shop_t) AS y",
+		"SELECT max(n) AS a FROM (SELECT n FROM shop_t UNION ALL SELECT level FROM shop_t) AS y",
+		"SELECT n FROM shop_t UNION SELECT id || '' FROM shop_t",
+		"SELECT n = 10 AS a FROM (SELECT n FROM shop_t UNION ALL SELECT id || '' FROM shop_t) AS y",
 	} {
 		nodes.Contains(t, s.Do(fmt.Sprintf("CREATE VIEW warned%d AS %s", i, query)).Text, "compares its text")
 	}
