@@ -66,8 +66,9 @@ type tableLayout struct {
 func (s *sink) readOldLayout(ctx context.Context) (layout tableLayout, _ error) {
 	columns, err := query[struct {
 		Name, Type, Partitioning string
-		Partitions               bool
+		Partitions, WasKey       bool
 	}](ctx, s.client, fmt.Sprintf(`SELECT name AS Name, type AS Type, toBool(is_in_partition_key) AS Partitions,
+  toBool(is_in_sorting_key) AS WasKey,
   (SELECT any(partition_key) FROM system.tables WHERE database = %[1]s AND name = %[2]s) AS Partitioning
 FROM system.columns WHERE database = %[1]s AND table = %[2]s`, quoteText(s.database), quoteText(s.wanted.OldCopy)))
 	if len(columns) == 0 {
@@ -81,12 +82,29 @@ FROM system.columns WHERE database = %[1]s AND table = %[2]s`, quoteText(s.datab
 		if c.Partitions && !inKey {
 			layout.partitioning = ""
 		}
-		suitsKey := !inKey || !strings.Contains(c.Type, "Nullable(")
-		if suitsKey && slices.Contains(unchanged, c.Name) {
-			layout.types[c.Name] = c.Type
+		if at < 0 || !slices.Contains(unchanged, c.Name) {
+			continue
+		}
+		layout.types[c.Name] = c.Type
+		if inKey != c.WasKey {
+			layout.types[c.Name] = withNullability(c.Type, s.schema.Columns[at].Nullable)
 		}
 	}
 	return layout, nil
+}
+
+// withNullability adds Nullable to a type, or removes it. Nested types cannot have it, and stay as they are.
+func withNullability(columnType string, nullable bool) string {
+	family, inner, _ := strings.Cut(strings.TrimSuffix(columnType, ")"), "(")
+	switch {
+	case family == "LowCardinality":
+		return "LowCardinality(" + withNullability(inner, nullable) + ")"
+	case family == "Nullable":
+		return withNullability(inner, nullable)
+	case !nullable, family == "Array", family == "Map", family == "Tuple":
+		return columnType
+	}
+	return "Nullable(" + columnType + ")"
 }
 
 func (s swapper) Define(ctx context.Context, statement string) error { return s.define(ctx, statement) }

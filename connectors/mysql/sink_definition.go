@@ -3,6 +3,7 @@
 package mysql
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 	"strings"
@@ -24,8 +25,8 @@ var (
 )
 
 var (
-	// tableOptions matches those beside the engine, the next id and the character set.
-	tableOptions = regexp.MustCompile(`\n\).*? ENGINE=\w+(?: AUTO_INCREMENT=\d+)?(?: DEFAULT CHARSET=\w+)?(?: COLLATE=\w+)?(.*)`)
+	// tableOptions has a group for the character set, and one for the options that follow it.
+	tableOptions = regexp.MustCompile(`\n\).*? ENGINE=\w+(?: AUTO_INCREMENT=\d+)?((?: DEFAULT CHARSET=\w+)?(?: COLLATE=\w+)?)(.*)`)
 	// attributeToken matches the attributes that columnOptions separates, and quoted texts, which may
 	// have the same words.
 	attributeToken = regexp.MustCompile(`'[^']*'|^ NOT NULL|^ NULL| DEFAULT NULL| CHECK \(.*`)
@@ -67,18 +68,19 @@ func (d tableDefinition) options(name string) (o columnOptions) {
 	return o
 }
 
-// missing returns the statements that give d what only old has. The columns in unchanged also get
-// their old types.
-func (d tableDefinition) missing(old tableDefinition, unchanged []string) (statements []string) {
+// missing returns the statements that give d what only old has. types is keptTypes.byColumn.
+func (d tableDefinition) missing(old tableDefinition, types map[string]string) (statements []string) {
 	name := d.tableName.String()
 	for _, column := range old.columnNames() {
-		for _, action := range d.columnActions(old, column, slices.Contains(unchanged, column)) {
+		for _, action := range d.columnActions(old, column, types[column]) {
 			statements = append(statements, "ALTER TABLE "+name+" "+action)
 		}
 	}
-	options := tableOptions.FindStringSubmatch(old.text)
-	if options != nil && !strings.Contains(d.text, options[1]) {
-		statements = append(statements, "ALTER TABLE "+name+options[1])
+	wanted, present := tableOptions.FindStringSubmatch(old.text), tableOptions.FindStringSubmatch(d.text)
+	for i := 1; i < len(wanted); i++ {
+		if present == nil || !strings.Contains(present[i], wanted[i]) {
+			statements = append(statements, "ALTER TABLE "+name+wanted[i])
+		}
 	}
 
 	// Indexes come after the columns, whose types and NOT NULL they may need.
@@ -117,8 +119,8 @@ func (d tableDefinition) uniqueActions(old tableDefinition) (actions []string) {
 	return actions
 }
 
-// columnActions returns the actions of ALTER TABLE for one column of old.
-func (d tableDefinition) columnActions(old tableDefinition, name string, keepsType bool) (actions []string) {
+// columnActions returns the actions of ALTER TABLE for one column of old. keptType may be empty.
+func (d tableDefinition) columnActions(old tableDefinition, name, keptType string) (actions []string) {
 	was, is := old.column(name), d.column(name)
 	wanted, present := old.options(name), d.options(name)
 
@@ -136,10 +138,7 @@ func (d tableDefinition) columnActions(old tableDefinition, name string, keepsTy
 	}
 
 	nullable := is.nullable && (was.nullable || wasKey)
-	columnType := is.sourceType()
-	if keepsType {
-		columnType = was.sourceType()
-	}
+	columnType := cmp.Or(keptType, is.sourceType())
 	modify := "MODIFY " + quote(name) + " " + columnType
 	if !nullable {
 		modify += " NOT"

@@ -34,6 +34,11 @@ func (s swapper) Inspect(_ context.Context, table string) (facts database.TableF
 			facts.Columns = append(facts.Columns, c.name)
 		}
 	}
+	kept, err := s.keptTypes(found)
+	if err != nil {
+		return facts, err
+	}
+	facts.Uncopied = kept.lost
 	rows, err := s.session.query(2, `SELECT 'trigger', trigger_name FROM information_schema.triggers
   WHERE event_object_schema = ? AND event_object_table = ?
 UNION SELECT 'foreign key', constraint_name FROM information_schema.key_column_usage
@@ -65,7 +70,11 @@ func (s swapper) MissingDefinitions(_ context.Context, table, newName string) ([
 	if err != nil {
 		return nil, err
 	}
-	return current.missing(old, database.UnchangedColumns(s.target.wanted)), nil
+	kept, err := s.keptTypes(old.catalogTable)
+	if err != nil {
+		return nil, err
+	}
+	return current.missing(old, kept.byColumn), nil
 }
 
 func (s swapper) Define(_ context.Context, statement string) error {

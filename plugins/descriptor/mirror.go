@@ -28,7 +28,7 @@ type Replacement struct {
 	// OwnedColumns has the columns that the mirror wrote in the old copy. It is empty unless that
 	// copy is known to have only the mirror's rows.
 	OwnedColumns []string `json:"owned_columns,omitempty"`
-	// UnchangedColumns has the columns whose type neither the source nor the new key changes. They
+	// UnchangedColumns has the columns whose type the source has not changed. If the new key allows, they
 	// keep the type that they have in the old copy, which a user may have chosen.
 	UnchangedColumns []string `json:"unchanged_columns,omitempty"`
 }

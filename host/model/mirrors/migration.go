@@ -102,19 +102,8 @@ func canReplaceCopy(mirror *ast.CreateMirror) bool {
 	return mirror.Target != nil && targetNamespace(mirror) == ""
 }
 
-// keyDecidesType reports whether a column may need another type in a new copy because of its key.
-func keyDecidesType(mirror *ast.CreateMirror, c descriptor.SourceColumn, wasKey, isKey bool) bool {
-	switch mirror.Target.Form {
-	case ast.ClientClickHouse: // a column that leaves the key must become Nullable
-		return wasKey && !isKey
-	case ast.ClientMySQL: // the strings of a key share a limited length, and need an exact collation
-		return (wasKey || isKey) && (c.Type == "VARCHAR" || c.Type == "BLOB" || strings.HasSuffix(c.Type, "[]"))
-	}
-	return false
-}
-
 // withNewCopy returns a table with a further descriptor.Replacement. old is its previous definition.
-func withNewCopy(mirror *ast.CreateMirror, old, t descriptor.SourceTable) descriptor.SourceTable {
+func withNewCopy(old, t descriptor.SourceTable) descriptor.SourceTable {
 	previous := t.History.Replacement
 	next := descriptor.Replacement{ID: fmt.Sprintf("%.4x", sha256.Sum256(fmt.Append(nil, t)))}
 	if previous.ID != "" {
@@ -122,7 +111,7 @@ func withNewCopy(mirror *ast.CreateMirror, old, t descriptor.SourceTable) descri
 	}
 	for _, is := range t.Columns {
 		at := columnIndex(old, is.Name)
-		if at < 0 || keyDecidesType(mirror, is, slices.Contains(old.Key, is.Name), slices.Contains(t.Key, is.Name)) {
+		if at < 0 {
 			continue
 		}
 		// The target may not have applied an earlier ALTER or swap yet.

@@ -197,25 +197,6 @@ func TestGuessedRenameWaitsForItsReaders(t *testing.T) {
 	}
 }
 
-func TestNewKeyKeepsTheTypesThatSuitIt(t *testing.T) {
-	for _, c := range []struct{ system, scheme, want string }{
-		{"POSTGRES", "postgres", "[id n s]"}, {"MYSQL", "mysql", "[id n]"}, {"CLICKHOUSE", "https", "[n s]"},
-	} {
-		program := fmt.Sprintf("CREATE CLIENT copy TYPE %s CONFIG {'addr' = '%s://app@copy.invalid/copy?sslmode=disable'};"+
-			"CREATE MIRROR shop FROM MYSQL db TO %[1]s copy", c.system, c.scheme)
-		if c.system == "CLICKHOUSE" {
-			program = shopMirror
-		}
-		d := newMirrorDomain(t, program, sourceTable("", "t", "id BIGINT", "n BIGINT", "s VARCHAR"))
-		d.tables[0].Key = []string{"n", "s"}
-		d.refreshAutomatically()
-		got := mirrors.Tables(d.Catalog, "shop")[0].Inferred.History.Replacement.UnchangedColumns
-		if fmt.Sprint(got) != c.want {
-			t.Errorf("%s: got %v, want %s", c.system, got, c.want)
-		}
-	}
-}
-
 func TestAdviceForABrokenReaderWorks(t *testing.T) {
 	for _, column := range []string{"b BIGINT", "a DATE"} {
 		d := newMirrorDomain(t, shopMirror+"CREATE VIEW v AS SELECT sum(a) FROM shop_t",

@@ -127,7 +127,7 @@ func (r *refresh) planUpdate(member *ast.CreateTable, source descriptor.SourceTa
 	case r.mirror.Target == nil:
 		next = source
 	case canReplaceCopy(r.mirror) && (!inPlace || source.Keyless): // all keyless rows would get new keys
-		next = withNewCopy(r.mirror, old, source)
+		next = withNewCopy(old, source)
 	}
 	u.next = withAliasesOf(stored, next)
 	return u

@@ -44,7 +44,7 @@ func (i *Inspector) describeMirror(
 				t.Problem = cmp.Or(seen.Emitter.TransientError, seen.Emitter.Detail)
 			}
 			if drift := seen.SinkDrift; t.Problem == "" && drift != nil && drift.Pending > 0 {
-				t.Problem = fmt.Sprintf("the target rejects %d changes: %s", drift.Pending, drift.Reason)
+				t.Problem = fmt.Sprintf("the target rejects %d of the changes: %s", drift.Pending, drift.Reason)
 			}
 		}
 		if report := losses.Report(last); report != nil {

@@ -16,9 +16,10 @@ type ownDefinition struct{ create, describe string }
 var mysqlDefinition = ownDefinition{
 	`CREATE TABLE $t (id int PRIMARY KEY, n smallint NOT NULL DEFAULT 7 COMMENT 'it''s DEFAULT NULL',
 		note varchar(30) COLLATE latin1_bin DEFAULT 'x', twice int AS (n * 2) STORED, UNIQUE KEY pair (n, id))
-		ROW_FORMAT=COMPACT COMMENT 'mine'`,
+		CHARSET=latin1 ROW_FORMAT=COMPACT COMMENT 'mine'`,
 	`SELECT column_name, column_type, is_nullable, column_default, column_comment, collation_name, extra, create_options,
-		column_key, table_comment FROM information_schema.columns JOIN information_schema.tables USING (table_schema, table_name)
+		column_key, table_comment, table_collation
+		FROM information_schema.columns JOIN information_schema.tables USING (table_schema, table_name)
 		WHERE table_schema = database() AND column_name <> 'id' ORDER BY 1 LIMIT 99`,
 }
 
@@ -77,6 +78,38 @@ func TestSwapKeepsTheDefinition(t *testing.T) {
 		m.awaitCopiedText("a", "after")
 		defer func() { m.t.Log(want, "\n", describe()) }()
 		nodes.Poll(m.t, "only the new copy is left, with the same definition", func() bool { return describe() == want })
+	})
+}
+
+func TestNewKeyKeepsTheUsersTypes(t *testing.T) {
+	onPairs(t, "mariadb,mariadb mariadb,clickhouse", func(m *mirror, from, to string) {
+		if from == "postgres" || to == "postgres" || to == "iceberg" {
+			m.t.Skip("the statements are for MySQL and ClickHouse")
+		}
+		columns := "(id varchar(40) PRIMARY KEY, code varchar(50) COLLATE latin1_general_ci)"
+		if to == "clickhouse" {
+			columns = `(id LowCardinality(String), code LowCardinality(Nullable(String)), _version UInt64, _deleted UInt8)
+				ENGINE = ReplacingMergeTree(_version, _deleted) ORDER BY id`
+		}
+		m.exec("CREATE TABLE a (id varchar(9) PRIMARY KEY, code varchar(9) NOT NULL); INSERT INTO a VALUES ('x', 'before')")
+		m.target.exec("CREATE TABLE " + m.inTarget("a") + columns)
+		m.node.Do(m.definition(), "START;")
+		m.awaitCopiedText("a", "before")
+
+		m.exec("ALTER TABLE a DROP PRIMARY KEY, ADD PRIMARY KEY (code); INSERT INTO a VALUES ('x', 'after')")
+		if to == "clickhouse" {
+			var definition string
+			nodes.Poll(m.t, "the copy has the new key", func() bool {
+				definition = fmt.Sprint(m.target.server.TryClickHouseSQL("SHOW CREATE TABLE " + m.inTarget("a")))
+				return strings.Contains(definition, "ORDER BY code")
+			})
+			nodes.Contains(m.t, definition, "`id` LowCardinality(Nullable(String))", "`code` LowCardinality(String)")
+			return
+		}
+		m.node.AwaitDescribed("EMITTER m_a", "not applied: the type varchar(50) COLLATE latin1_general_ci")
+		types, _ := m.target.read(`(SELECT column_type FROM information_schema.columns
+			WHERE table_schema = database() AND table_name = 'a') t`)
+		nodes.Contains(m.t, fmt.Sprint(types), "varchar(40)", "varchar(50)")
 	})
 }
 
