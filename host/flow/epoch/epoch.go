@@ -164,6 +164,8 @@ type Report struct {
 	Waiting string
 	// Blocked means that Waiting is a fault rather than work in progress.
 	Blocked bool
+	// Paused means that Blocked is only due to a pause, which ends by itself.
+	Paused bool
 
 	// Congestion, if it has a reason, asks for the gates upstream to be throttled. It counts in any round.
 	Congestion Delay

@@ -72,11 +72,16 @@ type Delay struct {
 	Reason string `json:",omitempty"`
 	// Blocked means that Reason is a fault rather than work in progress.
 	Blocked bool `json:",omitempty"`
+	// Paused is Report.Paused.
+	Paused bool `json:",omitempty"`
 	// KeepsEpoch means that the views that are omitted for this reason stay readable at their last epoch.
 	KeepsEpoch bool `json:",omitempty"`
 	// LaggingSince is Report.LaggingSince.
 	LaggingSince int64 `json:",omitempty"`
 }
+
+// NeedsRepair reports whether the delay can last indefinitely. Readers then get the rows that a loading view has.
+func (d Delay) NeedsRepair() bool { return d.Blocked && !d.Paused }
 
 // Or returns the more telling of two delays.
 func (d Delay) Or(other Delay) Delay {

@@ -151,7 +151,8 @@ func (c *Coordinator) stallsChanged() bool {
 	}
 	unshut := c.unshutGates()
 	for gate, stall := range c.state.Stalled {
-		if cause, stays := unshut[gate]; !stays || cause.Blocked != stall.Cause.Blocked {
+		cause, stays := unshut[gate]
+		if !stays || cause.Blocked != stall.Cause.Blocked || cause.Paused != stall.Cause.Paused {
 			return true
 		}
 	}

@@ -330,7 +330,7 @@ func (i *instance) shut(l *lanes.Lane, now vtime.Mono) epoch.Report {
 	case failure != nil:
 		return epoch.Report{Waiting: "a row has failed and is being retried: " + failure.Error(), Blocked: true}
 	case admits != admitNone && obstacle != "" && (len(i.queue) == 0 || !i.reading()):
-		return epoch.Report{Waiting: reason + ", and " + obstacle, Blocked: true}
+		return epoch.Report{Waiting: reason + ", and " + obstacle, Blocked: true, Paused: obstacle == pausedObstacle}
 	case i.parked > 0:
 		return epoch.Report{Waiting: "its rows are under backpressure"}
 	case admits != admitNone || !i.allApplied():

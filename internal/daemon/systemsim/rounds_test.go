@@ -33,18 +33,21 @@ func eachSeed(t *testing.T, usual, long int, run func(t *testing.T, seed uint64)
 }
 
 // TestRandom runs even seeds on one node, and odd ones on three.
-func TestRandom(t *testing.T) {
-	eachSeed(t, 120, 5000, func(t *testing.T, seed uint64) {
-		simulate(t, 1+2*int(seed%2), seed, func(s *simulation) {
-			s.drawSchema()
-			for range roundsPerSeed {
-				s.converge()
-				s.focus = nil
-				s.focus = s.drawSink()
-				pick(s.rng, rounds)(s)
-				s.awaitLastRows()
-			}
-		})
+func TestRandom(t *testing.T) { eachSeed(t, 120, 5000, runRandom) }
+
+// This seed pauses a source inside a transaction, while a query waits for a view to load from it.
+func TestPauseBesideALoadingView(t *testing.T) { runRandom(t, 9139) }
+
+func runRandom(t *testing.T, seed uint64) {
+	simulate(t, 1+2*int(seed%2), seed, func(s *simulation) {
+		s.drawSchema()
+		for range roundsPerSeed {
+			s.converge()
+			s.focus = nil
+			s.focus = s.drawSink()
+			pick(s.rng, rounds)(s)
+			s.awaitLastRows()
+		}
 	})
 }
 

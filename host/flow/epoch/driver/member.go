@@ -54,7 +54,7 @@ func (m *member) Report(r epoch.Report) {
 
 	send := wasDone != (g.unfinished == 0) || passEnds || r.Newest > g.update.State.Epoch ||
 		r.Blocked != (old.Blocked && old.Round == r.Round) || r.Loading != old.Loading ||
-		r.Congestion != old.Congestion || r.Split != old.Split ||
+		r.Congestion != old.Congestion || r.Split != old.Split || r.Paused != old.Paused ||
 		m.stalled() && (r.Done != old.Done || r.Round != old.Round)
 	if state := g.update.State; state.Phase == epoch.Open && r.Round == state.Round {
 		known := g.sent.Round == r.Round && (g.sent.Pending || g.sent.Polling && r.Loading)
@@ -146,6 +146,7 @@ func (m *member) delay(otherwise string) epoch.Delay {
 	reason := cmp.Or(m.report.Waiting, otherwise)
 	return epoch.Delay{
 		Reason: m.port.operator.Load().Title + ": " + reason, Blocked: m.report.Blocked, LaggingSince: m.report.LaggingSince,
+		Paused: m.report.Paused,
 	}
 }
 

@@ -120,7 +120,7 @@ func (s *Service) tryPin(
 		switch view := u.State.View(table); {
 		case readable(view), stale && view.Published != 0:
 			snapshot[table] = view.Published
-		case delayOf(u, table).Blocked && !view.Lagging:
+		case delayOf(u, table).NeedsRepair() && !view.Lagging:
 		case view.Loading && slices.Contains(optional, table):
 			snapshot[table] = 0
 		case view.Loading:

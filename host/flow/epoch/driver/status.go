@@ -55,7 +55,7 @@ func (s *Shard) Status(table ident.Name) (status epoch.Status, ok bool) {
 	}
 
 	switch reason := g.Operators[table].Eventual; {
-	case !readable(view) && !delay.Blocked, view.Lagging:
+	case !readable(view) && !delay.NeedsRepair(), view.Lagging:
 		status.Consistency = epoch.Loading
 	case !readable(view):
 		status.Consistency, status.Reason = epoch.Eventual, "it cannot finish loading"
