@@ -277,15 +277,19 @@ func (ld *Leader) findOccupiedColumns(stmt *ast.RefreshMirror, plan planner.Step
 // ownedTargets returns the tables that a refresh resets, and whose targets have only their rows.
 // Of a target that is replaced instead, the verifier remembers that until the swap.
 func (ld *Leader) ownedTargets(plan planner.Step) (owned []ident.Ref) {
+	if ld.verifier == nil {
+		return nil
+	}
+	inspection := ld.verifier.BeginInspection()
 	for _, put := range plan.Change.Puts {
 		old, isTable := plan.Before.Catalog.Find(put.Ref).(*ast.CreateTable)
 		isReset := isTable && astutil.CompiledOf(old).Generation != astutil.CompiledOf(put.Definition).Generation
-		if !isReset || ld.verifier == nil {
+		if !isReset {
 			continue
 		}
 		if next := put.Definition.Head().Inferred.History.Replacement; next.Filling() {
-			ld.verifier.InspectOldCopy(ld.ctx, put.Ref, next)
-		} else if ld.verifier.OwnsTarget(ld.ctx, put.Ref) {
+			inspection.InspectOldCopy(ld.ctx, put.Ref, next)
+		} else if inspection.OwnsTarget(ld.ctx, put.Ref) {
 			owned = append(owned, put.Ref)
 		}
 	}

@@ -257,3 +257,24 @@ func TestVerifyStopsWithoutItsClient(t *testing.T) {
 	_ = s.Close()
 	m.target.await(blocked, "0")
 }
+
+// A refresh inspects the targets of all tables that it resets, and must not wait for each one that fails.
+func TestFailingTargetsDoNotDelayAMigration(t *testing.T) {
+	t.Parallel()
+	forEach := func(tables, statement string) (script string) {
+		for table := range strings.FieldsSeq(tables) {
+			script += strings.ReplaceAll(statement, "@", table) + ";"
+		}
+		return script
+	}
+	const failing, all = "a b c", "a b c healthy"
+	m := newMirrored(t, forEach(all, "CREATE TABLE @ (id int PRIMARY KEY); INSERT INTO @ VALUES (1)"))
+	m.target.query(forEach(failing, "CREATE TABLE @ (id int)"))
+	s := m.Serve().DialDomain("d")
+	m.Apply(m.program(createMirror + "START;"))
+	m.awaitCopy("healthy", "TABLE healthy")
+	s.AwaitDescribed("EMITTER shop_c", "ERROR")
+
+	m.source.query(forEach(all, "ALTER TABLE @ ALTER id TYPE text; INSERT INTO @ VALUES ('two')"))
+	m.awaitCopy("healthy", "TABLE healthy")
+}
