@@ -77,7 +77,7 @@ func TestLogin(t *testing.T) {
 	t.Run("psql", func(t *testing.T) {
 		printed := regexp.MustCompile("PGPASSFILE=.*").FindString(n.Log())
 		psql := func(flags string, environment ...string) {
-			command := exec.Command("sh", "-c", printed+" -XwAtc 'SELECT 7 / 2' "+flags)
+			command := exec.Command("sh", "-c", printed+" -XwAtc 'SELECT 7.0 / 2' "+flags)
 			command.Env = append(environment, "PATH="+filepath.Dir(servers.Postgres(t).Psql))
 			nodes.Equal(t, nodes.RunCommand(t, dir, command).Must(t), "3.5\n")
 		}
