@@ -70,8 +70,18 @@ func (e *Engine) build(m *Module, wasm []byte) {
 	e.compile <- struct{}{}
 	began := osclock.Mono()
 	event := Event{Module: m.Inspection.Identity}
-	wasm, m.globals, m.hasImages = exportGlobals(wasm)
-	m.code, event.FromCache, event.Cause, m.err = e.obtain(m.Inspection.Identity, wasm)
+	var rewritten []byte
+	rewritten, m.globals, m.hasImages = exportGlobals(wasm)
+	m.code, event.FromCache, event.Cause, m.err = e.obtain(m.Inspection.Identity, rewritten)
+	failure, failed := errors.AsType[*protocol.Failure](m.err)
+	if failed && fault.Has(failure.Cause, fault.WasmModule) && len(rewritten) != len(wasm) {
+		// The offsets in a compiler's message must be those of the user's file.
+		if code, _, err := e.translate(wasm); err != nil {
+			m.err = err
+		} else {
+			code.Close()
+		}
+	}
 	<-e.compile
 	event.Took = osclock.Mono().Sub(began)
 	event.Err = m.err
