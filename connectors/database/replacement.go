@@ -41,7 +41,7 @@ type Swapper interface {
 	Drop(ctx context.Context, table string) error
 }
 
-// CopyDefinitions gives a replacement the definition of the old table. It runs before the
+// CopyDefinitions copies the definition of the old table to a replacement. It runs before the
 // replacement is filled, because indexing an empty table is fast. It skips any definition that the
 // server rejects, such as an index on a dropped column; Swap then keeps the old table.
 func CopyDefinitions(ctx context.Context, s Swapper, r sdk.SinkRequest) error {

@@ -143,7 +143,7 @@ func (r *replay) discard(*machine) {
 	}
 }
 
-// loadHeldRows gives a replayed instance its rows and tokens. Consecutive tokens become one batch.
+// loadHeldRows restores the rows and tokens of a replayed instance. Consecutive tokens become one batch.
 func (m *machine) loadHeldRows(s *stateful.Step, k *key) {
 	var sequences, tokens []uint64
 	if k.point.heldRows > 0 {

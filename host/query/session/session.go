@@ -103,7 +103,7 @@ type session struct {
 	// dialect is that of a domain whose stored text is dialectText.
 	dialect     ast.Dialect
 	dialectText string
-	// warned tells which of dialectDifferences the client has been warned of.
+	// warned records which of dialectDifferences the client has been warned of.
 	warned [len(dialectDifferences)]bool
 	// named has the statements of PREPARE.
 	named map[string]*namedStatement

@@ -25,7 +25,7 @@ func (st *stream) setWarnings(warnings []fault.Warning) {
 	}
 }
 
-// sendWaiting tells the client why its stream is not accepted yet. It is a listener of package waits.
+// sendWaiting reports to the client why its stream is not accepted yet. It is a listener of package waits.
 func (st *stream) sendWaiting(cause string) {
 	if cause != "" && st.open.AcceptsWarnings && !st.accepted {
 		st.out.Put(rowstream.Control(wire.Waiting{Cause: rowstream.Text(cause)}))
