@@ -12,7 +12,7 @@ import (
 	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
-var _ protocol.RecordedGuest = (*Instance)(nil)
+var _ protocol.Guest = (*Instance)(nil)
 
 const (
 	idle uint32 = iota

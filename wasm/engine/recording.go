@@ -33,7 +33,7 @@ const (
 	fuelPerByte          = 512
 )
 
-// recorder is the part of an Instance that implements protocol.RecordedGuest.
+// recorder is the part of an Instance that implements protocol.Recorder.
 type recorder struct {
 	active bool
 	// pending is the next part, and first means that it starts the recording.
@@ -97,13 +97,13 @@ func (i *Instance) checksum(output []byte) uint64 {
 	return uint64(crc32.Update(uint32(i.handle), crc32.IEEETable, output))
 }
 
-// StopRecording implements protocol.RecordedGuest.
+// StopRecording implements protocol.Recorder.
 func (i *Instance) StopRecording() { i.recorder.active, i.recorder.pending = false, nil }
 
-// Replayable implements protocol.RecordedGuest.
+// Replayable implements protocol.Recorder.
 func (i *Instance) Replayable() bool { return !i.recorder.missing }
 
-// Record implements protocol.RecordedGuest.
+// Record implements protocol.Recorder.
 func (i *Instance) Record() (part []byte, first bool) {
 	r := &i.recorder
 	store, hasImages := i.imageStore()
@@ -127,7 +127,7 @@ func replayFailure(reason string) error {
 }
 
 // Replay implements protocol.Replayer.
-func (m *Module) Replay(limits protocol.Limits, recording []byte) (protocol.RecordedGuest, protocol.Answer, error) {
+func (m *Module) Replay(limits protocol.Limits, recording []byte) (protocol.Guest, protocol.Answer, error) {
 	r := &reader{b: recording}
 	createdAt := vtime.LogicalFromNS(int64(r.uleb(64)))
 	limits.FirstHandle = int64(r.uleb(64))

@@ -30,6 +30,7 @@ type Modules interface {
 
 // Module is the compiled code of one file. Its methods may be called from any goroutine.
 type Module interface {
+	Replayer
 	// Instantiate makes the guest of a branch. now is what a start function sees as domain time. It runs guest code. The error is a
 	// *Failure of stage `instantiation`.
 	Instantiate(limits Limits, now vtime.Logical) (Guest, error)
@@ -49,7 +50,7 @@ type Limits struct {
 	Fuel, Memory uint64
 	// FirstHandle is the handle of the instance's first timeout: one more than the last of the branch before.
 	FirstHandle int64
-	// Record makes a RecordedGuest record its calls from its creation on.
+	// Record makes a Guest record its calls from its creation on.
 	Record bool
 	// Alloc is where outputs of callbacks may come from; nil means Go's heap.
 	Alloc memory.Allocator
@@ -80,6 +81,7 @@ func (o Op) Stage() Stage {
 // Guest is one live instance. It has one caller at a time, from any goroutine. Every error is a *Failure, and the answer beside an error still
 // tells what the guest asked for before it failed.
 type Guest interface {
+	Recorder
 	// Begin opens an operation; the calls up to the next Begin belong to it. No guest code runs.
 	Begin(op Op, now vtime.Logical)
 	// Send asks the guest for a buffer, writes the message straight into it and calls the export of the operation: nervix_init,

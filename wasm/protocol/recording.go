@@ -2,13 +2,12 @@
 
 package protocol
 
-// RecordedGuest is a Guest that can be copied exactly, with the memory that it does not save.
+// Recorder is the part of a Guest that allows an exact copy, with the memory that it does not save.
 //
 // A recording is a sequence of bytes. It starts with the creation of an instance or with an image of
 // it, and continues with the calls since then. Guests are deterministic, so the same calls with the
 // same times and handles lead to the same instance.
-type RecordedGuest interface {
-	Guest
+type Recorder interface {
 	// Record returns the next part of the recording, which the caller owns. If first is set, the
 	// part replaces all earlier ones. The last call of the guest must have succeeded.
 	Record() (part []byte, first bool)
@@ -18,9 +17,9 @@ type RecordedGuest interface {
 	Replayable() bool
 }
 
-// Replayer is a Module whose guests implement RecordedGuest.
+// Replayer is the part of a Module that reads recordings.
 type Replayer interface {
 	// Replay returns a copy of a recorded guest, which continues the recording. The answer has its
 	// memory and the fuel of all calls. The error is a *Failure.
-	Replay(limits Limits, recording []byte) (RecordedGuest, Answer, error)
+	Replay(limits Limits, recording []byte) (Guest, Answer, error)
 }

@@ -26,6 +26,12 @@ func (m module) Instantiate(protocol.Limits, vtime.Logical) (protocol.Guest, err
 	return &guest{p: m.p}, nil
 }
 
+func (m module) Replay(_ protocol.Limits, recording []byte) (protocol.Guest, protocol.Answer, error) {
+	g := &guest{p: m.p}
+	g.seen.SetBytes(recording)
+	return g, protocol.Answer{}, nil
+}
+
 // guest forwards its input. Its state is the set of rows that it has seen, which redelivery does
 // not change.
 type guest struct {
@@ -39,6 +45,9 @@ func (g *guest) Dump() (protocol.Answer, error)         { return protocol.Answer
 func (*guest) OnTimeout(int64) (protocol.Answer, error) { return protocol.Answer{}, nil }
 func (*guest) Flush() (protocol.Answer, error)          { return protocol.Answer{}, nil }
 func (*guest) ReadEmit() (protocol.Answer, error)       { return protocol.Answer{}, nil }
+func (g *guest) Record() ([]byte, bool)                 { return g.seen.Bytes(), true }
+func (*guest) StopRecording()                           {}
+func (*guest) Replayable() bool                         { return true }
 func (*guest) Close() error                             { return nil }
 
 func (g *guest) Send(m protocol.Message) (a protocol.Answer, err error) {

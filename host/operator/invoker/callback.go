@@ -126,7 +126,7 @@ var (
 func (c *callback) run(m *machine) {
 	g := c.guest
 	c.answer, c.err = m.caller.Run(wasmproc.Call{
-		Guest: g.RecordedGuest, Op: c.op, Handle: c.timeout.handle, Now: c.now, Ledger: g.ledger, Held: g.held,
+		Guest: g.Guest, Op: c.op, Handle: c.timeout.handle, Now: c.now, Ledger: g.ledger, Held: g.held,
 	})
 	if c.answer.Reset {
 		c.err = errReset

@@ -26,7 +26,7 @@ const (
 
 // instance is a guest, with its tokens and timeouts.
 type instance struct {
-	protocol.RecordedGuest
+	protocol.Guest
 	// recorded means that the stored recording is that of this instance.
 	recorded bool
 	ledger   *protocol.Ledger
@@ -54,7 +54,7 @@ type creation struct {
 	now vtime.Logical
 	at  int64
 
-	guest protocol.RecordedGuest
+	guest protocol.Guest
 	// answer is that of the guest's create, and restored that of its restore.
 	answer, restored protocol.Answer
 	err              error
@@ -110,7 +110,7 @@ func (c *creation) finish(m *machine, s *stateful.Step, k *key) bool {
 	var random [8]byte
 	s.Bench.Random(random[:])
 	k.guest = &instance{
-		RecordedGuest: c.guest, ledger: protocol.NewLedger(binary.LittleEndian.Uint64(random[:]) >> 2),
+		Guest: c.guest, ledger: protocol.NewLedger(binary.LittleEndian.Uint64(random[:]) >> 2),
 		sequences: make(map[uint64][]uint64), unflushed: k.point.unflushed,
 		initialMemory: max(c.answer.Memory, c.restored.Memory),
 	}

@@ -17,7 +17,7 @@ import (
 type wrappingModule struct {
 	protocol.Module
 	modules protocol.Modules
-	wrap    func(protocol.RecordedGuest) protocol.RecordedGuest
+	wrap    func(protocol.Guest) protocol.Guest
 }
 
 func (m wrappingModule) Acquire(ctx context.Context, pin protocol.Pin) (_ protocol.Module, err error) {
@@ -30,11 +30,11 @@ func (m wrappingModule) Instantiate(limits protocol.Limits, now vtime.Logical) (
 	if err != nil {
 		return nil, err
 	}
-	return m.wrap(guest.(protocol.RecordedGuest)), nil
+	return m.wrap(guest), nil
 }
 
-func (m wrappingModule) Replay(limits protocol.Limits, data []byte) (protocol.RecordedGuest, protocol.Answer, error) {
-	guest, answer, err := m.Module.(protocol.Replayer).Replay(limits, data)
+func (m wrappingModule) Replay(limits protocol.Limits, data []byte) (protocol.Guest, protocol.Answer, error) {
+	guest, answer, err := m.Module.Replay(limits, data)
 	if err != nil {
 		return nil, answer, err
 	}
@@ -43,7 +43,7 @@ func (m wrappingModule) Replay(limits protocol.Limits, data []byte) (protocol.Re
 
 // tokenCollector is a guest that adds the tokens of its input to a set.
 type tokenCollector struct {
-	protocol.RecordedGuest
+	protocol.Guest
 	tokens *sync.Map
 }
 
@@ -57,13 +57,13 @@ func (g tokenCollector) Send(m protocol.Message) (protocol.Answer, error) {
 			g.tokens.Store(input.Acks.Row(i).Source, nil)
 		}
 	}
-	return g.RecordedGuest.Send(protocol.Bytes(message))
+	return g.Guest.Send(protocol.Bytes(message))
 }
 
 // A replayed guest may remember the tokens that it has decided, so no later row may get one of them.
 func TestReplayReusesNoToken(t *testing.T) {
 	config, tokens := tallyguest.ConfigOf(t, "remind", 3), new(sync.Map)
-	collect := func(g protocol.RecordedGuest) protocol.RecordedGuest { return tokenCollector{g, tokens} }
+	collect := func(g protocol.Guest) protocol.Guest { return tokenCollector{g, tokens} }
 	config.Modules = wrappingModule{modules: config.Modules, wrap: collect}
 	f := start(t, config)
 	f.feed(1, 5, acknowledged) // the newest token is not held
@@ -78,13 +78,13 @@ func TestReplayReusesNoToken(t *testing.T) {
 }
 
 // imageless is a guest whose recording needed an image that its module does not allow.
-type imageless struct{ protocol.RecordedGuest }
+type imageless struct{ protocol.Guest }
 
 func (imageless) Replayable() bool { return false }
 
 func TestGuestWithoutImageIsNotEvicted(t *testing.T) {
 	config := tallyguest.ConfigOf(t, "remind", 3)
-	denyImages := func(g protocol.RecordedGuest) protocol.RecordedGuest { return imageless{g} }
+	denyImages := func(g protocol.Guest) protocol.Guest { return imageless{g} }
 	config.Modules = wrappingModule{modules: config.Modules, wrap: denyImages}
 	f := start(t, config)
 	f.feed(1, 5)

@@ -11,7 +11,7 @@
 //   - A failed callback has no effect, and its instance is discarded.
 //
 // A saved state has neither tokens nor timeouts. So once a guest holds a row or requests a timeout, its
-// key also stores a recording (see protocol.RecordedGuest) with every callback. After an eviction, a
+// key also stores a recording (see protocol.Recorder) with every callback. After an eviction, a
 // restart or a failure, that gives an exact copy of the instance.
 //
 // Only if the copy cannot be made or keeps failing does the key fall back to a new instance, which gets

@@ -94,7 +94,7 @@ type replay struct {
 	recording []byte
 	alloc     memory.Allocator
 
-	guest  protocol.RecordedGuest
+	guest  protocol.Guest
 	answer protocol.Answer
 	err    error
 }
@@ -124,7 +124,7 @@ func (r *replay) finish(m *machine, s *stateful.Step, k *key) bool {
 	switch {
 	case r.err == nil:
 		k.guest = &instance{
-			RecordedGuest: r.guest, recorded: true, ledger: protocol.NewLedger(1),
+			Guest: r.guest, recorded: true, ledger: protocol.NewLedger(1),
 			sequences: make(map[uint64][]uint64), unflushed: k.point.unflushed,
 		}
 		m.loadHeldRows(s, k)

@@ -97,7 +97,7 @@ func (u unreplayable) Acquire(ctx context.Context, pin protocol.Pin) (_ protocol
 	return u, err
 }
 
-func (unreplayable) Replay(protocol.Limits, []byte) (protocol.RecordedGuest, protocol.Answer, error) {
+func (unreplayable) Replay(protocol.Limits, []byte) (protocol.Guest, protocol.Answer, error) {
 	return nil, protocol.Answer{}, errors.New("no replay")
 }
 

@@ -23,6 +23,9 @@ import (
 // rote is a guest that answers each batch with one message made before, in which it only writes the
 // tokens: what is measured is the host.
 type rote struct {
+	protocol.Recorder // nil, since a processor does not record
+	protocol.Replayer
+
 	template []byte
 	places   []int // of the tokens, in the order of rows
 	each     int   // places of a row

@@ -28,8 +28,7 @@ type Caller struct {
 	messages []*memory.Buffer // an empty slice for reuse
 }
 
-// NewCaller acquires the module of a plan, which may take seconds. It must be a protocol.Replayer.
-// The result must be closed.
+// NewCaller acquires the module of a plan, which may take seconds. The result must be closed.
 func NewCaller(ctx context.Context, modules protocol.Modules, plan *model.WASM, domainType string) (*Caller, error) {
 	c := &Caller{validator: newValidator(plan, newFieldMap(plan)), plan: plan, init: initOf(plan, domainType)}
 	var err error
@@ -53,7 +52,7 @@ func (c *Caller) Close() { c.module.Release() }
 // timeouts that the guest has requested, numbered from firstHandle.
 func (c *Caller) Instantiate(
 	key *batch.Key, firstHandle int64, now vtime.Logical, alloc memory.Allocator,
-) (protocol.RecordedGuest, protocol.Answer, error) {
+) (protocol.Guest, protocol.Answer, error) {
 	if key != nil {
 		c.init.BranchKey = []byte(c.fields.keyText(key))
 	}
@@ -68,12 +67,12 @@ func (c *Caller) Instantiate(
 		return nil, answer, err
 	}
 	answer.Timeouts = timeouts
-	return guest.(protocol.RecordedGuest), answer, nil
+	return guest, answer, nil
 }
 
 // Replay creates a guest from its recording.
-func (c *Caller) Replay(recording []byte, alloc memory.Allocator) (protocol.RecordedGuest, protocol.Answer, error) {
-	return c.module.(protocol.Replayer).Replay(c.limits(alloc), recording)
+func (c *Caller) Replay(recording []byte, alloc memory.Allocator) (protocol.Guest, protocol.Answer, error) {
+	return c.module.Replay(c.limits(alloc), recording)
 }
 
 func (c *Caller) limits(alloc memory.Allocator) protocol.Limits {

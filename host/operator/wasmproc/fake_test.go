@@ -45,6 +45,8 @@ func (in *given) text(column, row int) string { return in.record.Column(column).
 
 // fakes implements protocol.Modules.
 type fakes struct {
+	protocol.Replayer // nil, since a processor does not record
+
 	mu       sync.Mutex
 	script   script
 	refuse   error
@@ -132,6 +134,8 @@ func (f *fakes) left() int {
 
 // guest implements protocol.Guest as the engine does.
 type guest struct {
+	protocol.Recorder // nil, since a processor does not record
+
 	f      *fakes
 	number int
 	limits protocol.Limits

@@ -39,7 +39,7 @@ func TestReplayIsExact(t *testing.T) {
 		limits := plain
 		limits.Record = true
 		module, original := w.module(mixing), w.instance(mixing, plain)
-		var copied protocol.RecordedGuest = w.instance(mixing, limits)
+		var copied protocol.Guest = w.instance(mixing, limits)
 		var recording []byte
 		random := rand.New(rand.NewPCG(1, 1))
 		for range 300 {
@@ -100,7 +100,7 @@ func TestDamagedRecording(t *testing.T) {
 	for at := range recording {
 		for _, mask := range []byte{0x80, 0x20, 0x01} {
 			recording[at] ^= mask
-			var g protocol.RecordedGuest
+			var g protocol.Guest
 			g, _, err = module.Replay(plain, recording)
 			if err == nil {
 				require.NoError(t, g.Close())
