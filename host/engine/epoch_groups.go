@@ -227,6 +227,9 @@ func (g *grouping) describe(plans []*model.Node, levels map[*model.Node]int, fin
 		op.Shards = slices.Compact(op.Shards)
 		group.Operators[plan.Ref.Name] = op
 	}
+	if !group.Deferred {
+		group.GuestInputs = guestInputs(plans, group.Operators)
+	}
 	group.Observers = g.observers(plans)
 	fmt.Fprintln(id, group.Deferred, group.Observers, g.domain.Shard(0).OwnerEpoch)
 	group.ID = epoch.GroupID(id.Sum64())
@@ -248,6 +251,24 @@ func (g *grouping) needsEarlyResults(plan *model.Node) bool {
 	return slices.ContainsFunc(g.whole.Outputs[plan], func(relay ident.Name) bool {
 		return slices.ContainsFunc(g.whole.Readers[relay], func(reader *model.Node) bool { return !g.has(reader) })
 	})
+}
+
+// guestInputs returns epoch.Group.GuestInputs.
+func guestInputs(plans []*model.Node, operators map[ident.Name]epoch.Operator) map[ident.Name]bool {
+	invokers, inputs := make(map[ident.Name]bool), make(map[ident.Name]bool)
+	for _, plan := range plans {
+		if plan.Ref.Kind == ident.KindInvoker {
+			invokers[plan.Ref.Name] = true
+		}
+	}
+	for name, op := range operators {
+		for _, next := range op.Next {
+			if slices.ContainsFunc(next, func(n ident.Name) bool { return invokers[n] }) {
+				inputs[name] = true
+			}
+		}
+	}
+	return inputs
 }
 
 // next returns the nearest operators behind a relay that the group drains.

@@ -192,6 +192,8 @@ type Port interface {
 	Join(wake func()) Member
 	// Role returns the operator's place in the group.
 	Role() Role
+	// FeedsGuests reports whether the operator is among Group.GuestInputs.
+	FeedsGuests() bool
 	// Time returns the domain time for a step that runs at now. It is constant while an epoch closes.
 	Time(now int64) int64
 }

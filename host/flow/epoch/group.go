@@ -23,6 +23,9 @@ type Group struct {
 	Deferred bool
 	// HasSenders means that applications send rows to the group, and may query them once they are acknowledged.
 	HasSenders bool
+	// GuestInputs has the operators whose rows are applied by the guests of a table function. It is empty
+	// in a Deferred group.
+	GuestInputs map[ident.Name]bool
 	// WriteLog names the operator whose commits wait for the epochs. If it is empty, no gate is stalled.
 	WriteLog ident.Name
 	// EarlyExports has, by result table, the relay on which it sends the rows of its sinks to a pending

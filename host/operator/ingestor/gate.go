@@ -36,6 +36,9 @@ type gate struct {
 	// state is nil while the ingestor is in no group. All rows then pass.
 	state *epoch.State
 	role  epoch.Role
+	// feedsGuests is Port.FeedsGuests, which enables the limit on unapplied rows.
+	feedsGuests bool
+	unapplied   applyLimit
 	// throttle is the gate's entry in State.Throttled.
 	throttle epoch.Delay
 	// report is the last one sent. Once it has Done, it stands for the rest of the round.
@@ -99,7 +102,8 @@ func (g *gate) closing() bool { return g.state != nil && g.state.Phase != epoch.
 
 // delaysRows reports whether queued batches have waited long at the gate. State must not expire then.
 func (g *gate) delaysRows(queued int, now vtime.Mono) bool {
-	return queued > 0 && (g.throttled() || g.closing() && now.Sub(g.shutAt) > lagTolerance)
+	limited := g.feedsGuests && g.unapplied.reached() && now.Sub(g.routedAt) > lagTolerance
+	return queued > 0 && (g.throttled() || limited || g.closing() && now.Sub(g.shutAt) > lagTolerance)
 }
 
 func (g *gate) throttled() bool { return g.throttle.Reason != "" }
@@ -128,6 +132,7 @@ func (i *instance) followGroup(now vtime.Mono) {
 		return
 	}
 	g.role, g.report = i.config.Epochs.Role(), epoch.Report{}
+	g.feedsGuests = next != nil && i.config.Epochs.FeedsGuests()
 	i.freezeTime(false)
 	switch {
 	case next == nil || next.Phase == epoch.Unknown:
@@ -180,7 +185,7 @@ const (
 func (i *instance) admission() (_ admission, reason string) {
 	g := &i.gate
 	switch {
-	case !g.closing() && (g.throttled() || i.lookahead.waiting):
+	case !g.closing() && (g.throttled() || i.lookahead.waiting || i.awaitsGuests()):
 		return admitNone, ""
 	case !g.closing():
 		return admitAll, ""
@@ -267,6 +272,9 @@ func (i *instance) reportGate(l *lanes.Lane) {
 	if g.state == nil || i.closed {
 		i.schedule(l)
 		return
+	}
+	if g.unapplied.rows > 0 && i.allApplied() {
+		g.unapplied.applied(now)
 	}
 	timed := false
 	switch {

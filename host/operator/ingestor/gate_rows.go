@@ -101,6 +101,7 @@ func (i *instance) routeGroup(l *lanes.Lane, in *queued, end int) {
 	g.heard, g.routedAt = true, l.Now()
 	i.noteBacklog(in, end-1, l.Now())
 	i.followClock(l)
+	i.countUnapplied(l, max(len(tokens), i.group.decodedRows))
 }
 
 // hold enters a span of the first queued batch into the window, and keeps it for later.

@@ -20,6 +20,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 
+	"github.com/nervix-go/nervix/host/codec"
 	"github.com/nervix-go/nervix/host/flow/epoch"
 	origins "github.com/nervix-go/nervix/host/flow/origin"
 	"github.com/nervix-go/nervix/host/kernel/batch"
@@ -110,6 +111,17 @@ var gateScripts = map[string]string{
 		open; flags; up; flags pending`,
 	"a replay waits until its partitions are listed": `
 		unlisted; parallel; replay; wait 5s; open; shut; report done loading; end 0; open; report pending`,
+	"guests get the rows that they apply in a second": `
+		guests; open; groups 8; routedgroups 1; wait 400ms; routedgroups 0; sink; routedgroups 3
+		wait 4s; apply; routedgroups 1; apply; routedgroups 3`,
+	"an epoch does not wait for the backlog of guests": `
+		guests; groups 3; open; routedgroups 1; shut; apply; report done; routedgroups 0; open; routedgroups 2`,
+	"other operators get the whole backlog": `
+		open; groups 3; routedgroups 3`,
+	"a snapshot does not wait for guests": `
+		guests; snapshot; send 100; open; routed 100; groups 3; routedgroups 3`,
+	"a redelivery does not wait for guests": `
+		guests; open; groups 2; routedgroups 1; fail; routedgroups 1`,
 	"a backlog ends with its partition or in silence": `
 		open; large 100; routed 100; wait 1s; report pending backlog; apply; end 1; report pending
 		large 101; routed 101; apply; report pending backlog; wait 200ms; report pending`,
@@ -174,7 +186,8 @@ type gateBench struct {
 	// keptCut is an earlier report of the gate, which stands for that of another subtask.
 	keptCut epoch.Cut
 	// unlisted makes the source open without partitions.
-	unlisted bool
+	unlisted    bool
+	feedsGuests bool
 }
 
 func newGateBench(t *testing.T, store *recordStore, script string) *gateBench {
@@ -192,6 +205,7 @@ func newGateBench(t *testing.T, store *recordStore, script string) *gateBench {
 		role: epoch.Role{Aligned: strings.Contains(script, "aligned;"), EventTime: true},
 	}
 	b.unlisted = strings.Contains(script, "unlisted;")
+	b.feedsGuests = strings.Contains(script, "guests;")
 	b.reader.Keep()
 	b.state.Store(&epoch.State{})
 	b.in = ingestor.New(ingestor.Config{
@@ -229,6 +243,7 @@ func (*gateBench) Close(context.Context) error     { return nil }
 func (*gateBench) Time(now int64) int64            { return now }
 func (*gateBench) Resume() uint64                  { return 0 }
 func (b *gateBench) State() *epoch.State           { return b.state.Load() }
+func (b *gateBench) FeedsGuests() bool             { return b.feedsGuests }
 func (b *gateBench) Role() epoch.Role              { return b.role }
 
 func (b *gateBench) Join(wake func()) epoch.Member {
@@ -268,6 +283,7 @@ func (b *gateBench) send(rows string, size int64) {
 	}, nil))
 	defer columns.Release()
 	var continued []uint32
+	words := strings.Fields(rows)
 	for row, n := range numbersOf(rows) {
 		columns.Field(0).(*array.BinaryBuilder).AppendString(timed(int(n), int64(n)))
 		columns.Field(1).(*array.BinaryBuilder).Append(binary.LittleEndian.AppendUint32([]byte{byte(n % 100)}, n/100))
@@ -275,7 +291,7 @@ func (b *gateBench) send(rows string, size int64) {
 		columns.Field(3).AppendEmptyValue()
 		columns.Field(4).AppendNull()
 		columns.Field(5).(*array.Int64Builder).Append(int64(n % 100))
-		if !strings.HasSuffix(strings.Fields(rows)[row], "+") {
+		if !strings.HasSuffix(words[row], "+") {
 			continue
 		}
 		continued = append(continued, uint32(row), uint32(row+1))
@@ -287,7 +303,7 @@ func (b *gateBench) send(rows string, size int64) {
 // step executes a command. It returns the argument, unless that is an expectation which does not hold.
 func (b *gateBench) step(command, argument string) string {
 	switch command {
-	case "", "aligned", "replay", "parallel", "unlisted":
+	case "", "aligned", "replay", "parallel", "unlisted", "guests":
 	case "wait":
 		d, _ := time.ParseDuration(argument)
 		time.Sleep(d)
@@ -338,6 +354,8 @@ func (b *gateBench) step(command, argument string) string {
 		b.events.SourceState(connector.SourceStatus{State: connector.Lost, Epoch: b.session, Detail: "gone"})
 	case "send":
 		b.send(argument, 1)
+	case "groups":
+		b.send(strings.Repeat("100 ", int(numbersOf(argument)[0])*codec.GroupRows), 1)
 	case "large":
 		b.send(argument, 1<<20)
 	case "end":
@@ -393,6 +411,8 @@ func (b *gateBench) observe(command, want string) string {
 				add(true, n)
 			}
 		}
+	case "routedgroups":
+		add(true, len(strings.Fields(b.observe("routed", "")))/codec.GroupRows)
 	case "at":
 		for partition := uint64(1); partition <= 2; partition++ {
 			routed := r.Cut[fmt.Sprint("t\x00probes\x00", partition)]

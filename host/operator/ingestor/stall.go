@@ -68,5 +68,6 @@ func (i *instance) observeStall() {
 	if i.plan.Codec.Columnar {
 		window, flowing = i.credit.maxRows, true
 	}
-	s.mayDefer.Store(backlog && !i.gate.closing() && i.credit.hasRoom(payloads+s.surplus, window, flowing))
+	admitting := !i.gate.closing() && !i.awaitsGuests()
+	s.mayDefer.Store(backlog && admitting && i.credit.hasRoom(payloads+s.surplus, window, flowing))
 }

@@ -85,6 +85,8 @@ func (m *member) Resume() uint64        { return 0 }
 func (p *port) State() *epoch.State     { return p.state.Load() }
 func (p *port) Time(now int64) int64    { return now }
 
+func (*port) FeedsGuests() bool { return false }
+
 func (p *port) Role() epoch.Role {
 	return epoch.Role{Level: 1, Feeds: map[ident.Name]bool{"t" + ast.WeightedSuffix: true}}
 }

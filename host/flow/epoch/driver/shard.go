@@ -120,6 +120,13 @@ func (p *Port) State() *epoch.State {
 // Role implements epoch.Port.
 func (p *Port) Role() epoch.Role { return p.operator.Load().Role }
 
+// FeedsGuests implements epoch.Port.
+func (p *Port) FeedsGuests() bool {
+	p.shard.mu.Lock()
+	defer p.shard.mu.Unlock()
+	return p.group != nil && p.group.GuestInputs[p.name]
+}
+
 // Join implements epoch.Port.
 func (p *Port) Join(wake func()) epoch.Member {
 	p.shard.mu.Lock()
