@@ -129,7 +129,7 @@ func (o *Operator) Inspect(_ *registry.Domain, into *describe.Observation) {
 		into.State.Blocked = live.Blocked.Error()
 	}
 	if last, _, ok := o.RunnerFailures(); ok {
-		into.WASM = &describe.WASMObservation{Omitted: uint64(live.Branches)}
+		into.WASM = &describe.WASMObservation{Omitted: uint64(live.Branches), ReorderedTimeouts: o.ReorderedTimers()}
 		if last.Err != nil {
 			at := time.Unix(0, last.At.NS())
 			into.WASM.Errors = []describe.WASMError{{At: at, Code: fault.CodeOf(last.Err), Text: last.Err.Error()}}

@@ -189,6 +189,7 @@ func mergeWASM(a, b WASMObservation) WASMObservation {
 	slices.SortStableFunc(a.Errors, func(x, y WASMError) int { return y.At.Compare(x.At) })
 	a.Rejected = SumCounts(a.Rejected, b.Rejected)
 	a.TakeoverWarning = cmp.Or(a.TakeoverWarning, b.TakeoverWarning)
+	a.ReorderedTimeouts += b.ReorderedTimeouts
 	a.Rows.Given += b.Rows.Given
 	a.Rows.Acked += b.Rows.Acked
 	a.Rows.Nacked += b.Rows.Nacked

@@ -77,6 +77,9 @@ func guestLines(seen *WASMObservation) section {
 		return nil
 	}
 	lines := section{{"guests", uint64(len(seen.Branches)) + seen.Omitted}}
+	if seen.ReorderedTimeouts > 0 {
+		lines = append(lines, pair{"reordered timeouts", seen.ReorderedTimeouts})
+	}
 	if len(seen.Errors) > 0 {
 		last := seen.Errors[0]
 		at := last.At.UTC().Format(time.RFC3339)

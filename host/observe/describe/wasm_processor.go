@@ -68,6 +68,8 @@ type WASMObservation struct {
 	Restarts uint64
 	// Recycled counts instances that were replaced for their memory.
 	Recycled uint64
+	// ReorderedTimeouts counts those of a table function that were overtaken after a late callback.
+	ReorderedTimeouts uint64 `json:",omitempty"`
 	// TakeoverWarning warns that restoring the live branches on another node would need over half its
 	// budget. It is usually empty.
 	TakeoverWarning string

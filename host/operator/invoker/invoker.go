@@ -108,6 +108,7 @@ type partition struct {
 
 	fuel        uint64 // used in this part of the step
 	results     results
+	reordered   uint64 // see RunnerStatus.ReorderedTimers
 	lastFailure stateful.RunnerFailure
 	nextLog     vtime.Mono
 
@@ -237,6 +238,8 @@ func (m *machine) Status() stateful.RunnerStatus {
 		Collecting:  m.changes.hasOpen(),
 		Finished:    m.flushing && !ready && len(m.unvisited) == 0 && len(m.active) == 0,
 		LastFailure: m.lastFailure,
+
+		ReorderedTimers: m.reordered,
 	}
 	if !ready && !m.flushing {
 		status.NextTimer = m.nextWake

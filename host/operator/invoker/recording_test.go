@@ -143,6 +143,22 @@ func TestOutageKeepsTheOrderOfTimeouts(t *testing.T) {
 	require.Equal(t, f.lost.Load(), 0)
 }
 
+// The guest has a timeout at two minutes, and a heartbeat that requests the next one after 20 seconds.
+func TestReorderedTimeoutsAreCounted(t *testing.T) {
+	f := start(t, tallyguest.Config(t, 3))
+	f.feed(-watches, 1)
+	f.SetNow(minute) // the heartbeat is late, but the next one still comes first
+	require.Equal(t, f.Op.ReorderedTimers(), 0)
+	f.SetNow(2*minute - 1)
+	require.Equal(t, f.Op.ReorderedTimers(), 1)
+
+	// Both timeouts of this guest are periodic. The heartbeat is overtaken, but overtakes nothing.
+	f = start(t, tallyguest.Config(t, 3))
+	f.feed(-ticks, 1)
+	f.SetNow(10 * minute)
+	require.Equal(t, f.Op.ReorderedTimers(), 1)
+}
+
 // The guest still holds a row whose timeout has fired, so a new instance would repeat that.
 func TestFailingRowAfterTimeout(t *testing.T) {
 	config := tallyguest.ConfigOf(t, "remind", 3)

@@ -31,6 +31,8 @@ type timeout struct {
 	handle, requestedAt, delay int64
 	// deadline is its dueAt, or later after a restart; see restoreGrace.
 	deadline int64
+	// lateness is how late the timeout was that requested this one, if one did. It is not stored.
+	lateness int64
 	// inherited means that another instance requested it, before a fallback.
 	inherited bool
 }
@@ -44,6 +46,8 @@ type timeoutList struct {
 	timeouts []timeout
 	// requestedAt is that of the newest request.
 	requestedAt int64
+	// firedDueAt is the dueAt of the timeout that fired last.
+	firedDueAt int64
 	// startsTimeouts means that the guest has requested one in create or restore.
 	startsTimeouts bool
 	// added and ended are the changes that tableTimeouts lacks.
@@ -57,13 +61,25 @@ func (l *timeoutList) nextDeadline() int64 {
 	return l.timeouts[0].deadline
 }
 
+// countDue returns the number of timeouts whose dueAt is at most at.
+func (l *timeoutList) countDue(at int64) int {
+	return sort.Search(len(l.timeouts), func(i int) bool { return l.timeouts[i].dueAt() > at })
+}
+
+// overtakes reports whether a pending timeout precedes a new one only because of its lateness.
+func (l *timeoutList) overtakes(t timeout) bool {
+	onTime := t.dueAt() - t.lateness
+	between := l.timeouts[l.countDue(onTime):l.countDue(t.dueAt())]
+	return slices.ContainsFunc(between, func(other timeout) bool { return other.dueAt()-other.lateness > onTime })
+}
+
 // insertTimeout adds a timeout to an instance, and sets its deadline.
 func (m *machine) insertTimeout(g *instance, t timeout) {
 	t.deadline = t.dueAt()
 	if m.config.Pacing != Paced {
 		t.deadline = max(t.deadline, after(m.startedAt, min(t.delay, int64(restoreGrace))))
 	}
-	place := sort.Search(len(g.timeouts), func(i int) bool { return g.timeouts[i].dueAt() > t.dueAt() })
+	place := g.countDue(t.dueAt())
 	g.timeouts = slices.Insert(g.timeouts, place, t)
 	g.requestedAt = t.requestedAt
 	m.usesTimeouts = true
@@ -113,6 +129,12 @@ func (m *machine) addRequests(g *instance, op protocol.Op, answer protocol.Answe
 		if op == protocol.OpTimeout && t.delay <= 0 { // a chain of these must not stop time
 			t.requestedAt, t.delay = max(at, now), 1
 		}
+		if op == protocol.OpTimeout {
+			t.lateness = max(t.requestedAt-g.firedDueAt, 0)
+			if g.overtakes(t) {
+				m.reordered++
+			}
+		}
 		m.insertTimeout(g, t)
 		g.added = append(g.added, t)
 	}
@@ -146,7 +168,7 @@ func (k *key) storeTimeouts(state keyed.State) {
 func (m *machine) fireTimeout(s *stateful.Step, k *key) {
 	g := k.guest
 	t := g.timeouts[0]
-	g.timeouts = g.timeouts[1:]
+	g.timeouts, g.firedDueAt = g.timeouts[1:], t.dueAt()
 	g.ended = append(g.ended, t)
 	m.call(s, k, &callback{op: protocol.OpTimeout, timeout: t, at: m.arrivalTime(s, t.deadline)})
 }

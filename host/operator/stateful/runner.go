@@ -57,6 +57,9 @@ type RunnerStatus struct {
 	Blocked error
 	// LastFailure is zero if the user's code has not failed.
 	LastFailure RunnerFailure
+	// ReorderedTimers counts the timers that others have overtaken, because a late timer set them. It is
+	// not stored.
+	ReorderedTimers uint64
 }
 
 // RunnerFailure is a failure of user code.
@@ -136,6 +139,16 @@ func (o *Operator) RunnerFailures() (last RunnerFailure, blocked, ok bool) {
 		}
 	}
 	return last, blocked, true
+}
+
+// ReorderedTimers returns the sum of RunnerStatus.ReorderedTimers.
+func (o *Operator) ReorderedTimers() (count uint64) {
+	for _, u := range o.units {
+		if r := u.read().runner; r != nil {
+			count += r.ReorderedTimers
+		}
+	}
+	return count
 }
 
 // reportFailedInput applies the policies of the routes to a result with FailedInput.
