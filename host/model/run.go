@@ -31,6 +31,13 @@ func NewRun(base catalog.Catalog, options ...Option) *Run {
 // Catalog has the definitions after the changes so far.
 func (r *Run) Catalog() catalog.Catalog { return r.c.now }
 
+// ExtendBase adds a definition that was committed after the run began. No change so far may concern it.
+func (r *Run) ExtendBase(def ast.Definition) {
+	r.c.committed = r.c.committed.With(def)
+	r.c.base = r.c.base.With(def)
+	r.c.now = r.c.now.With(def)
+}
+
 // MemoryGrowth is Candidate.MemoryGrowth for the changes so far.
 func (r *Run) MemoryGrowth() int64 { return r.c.memory.total }
 

@@ -67,6 +67,23 @@ func (t *Draft) Follow(d *registry.Domain, operations int) bool {
 	return true
 }
 
+// FollowStaged is Follow for a revision whose only new definitions are staged tables.
+func (t *Draft) FollowStaged(d Domain, operations int) bool {
+	if t.run == nil || operations != t.next-1 {
+		return false
+	}
+	added, ok := d.StagedSince(t.at.Stored, t.run.check.Catalog())
+	if !ok {
+		return false
+	}
+	for _, def := range added {
+		t.at.Catalog = t.at.Catalog.With(def)
+		t.run.check.ExtendBase(def)
+	}
+	t.at.Stored, t.at.StoredBytes = d.Stored, d.StoredBytes
+	return true
+}
+
 // MemoryGrowth returns the estimated bytes that the queued operations add to the definitions.
 func (t *Draft) MemoryGrowth() int64 {
 	if t.run == nil {

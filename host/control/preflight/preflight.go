@@ -155,7 +155,7 @@ func (v *Validator) Queue(
 	first := int(t.Count) + 1
 	cached, _ := v.drafts.LoadAndDelete(t.ID)
 	draft, _ := cached.(*planner.Draft)
-	if draft == nil || !draft.Follow(d, int(t.Count)) {
+	if draft == nil || !v.follow(draft, d, int(t.Count)) {
 		at, earlier, unreadable := v.transaction(d, t)
 		if len(unreadable) > 0 {
 			return nil, nil, unreadable
@@ -183,6 +183,15 @@ func (v *Validator) Queue(
 			v.drafts.Store(t.ID, draft)
 		}
 	}, nil
+}
+
+// follow brings a cached draft up to date. It returns false if the transaction must be planned again.
+func (v *Validator) follow(draft *planner.Draft, d *registry.Domain, operations int) bool {
+	if draft.Follow(d, operations) {
+		return true
+	}
+	now, unreadable := v.Read(d)
+	return len(unreadable) == 0 && draft.FollowStaged(now, operations)
 }
 
 // Preview plans an open transaction and any further statements, without asking a node. It returns

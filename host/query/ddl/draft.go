@@ -85,6 +85,24 @@ func (d *Draft) Apply(statements []ast.Statement) {
 	d.planned, d.Catalog, d.pending = step.After, step.After.Catalog, nil
 }
 
+// FollowStaged moves the draft to a later revision whose only new definitions are staged tables, and applies
+// further statements. If it returns false, the draft must be discarded.
+func (d *Draft) FollowStaged(domain *registry.Domain, graph *model.Graph, statements []ast.Statement) bool {
+	later := planner.Domain{Stored: domain, Catalog: graph.Catalog()}
+	added, ok := later.StagedSince(d.planned.Stored, d.Catalog)
+	if !ok || !d.Complete() || len(statements) == 0 {
+		return false
+	}
+	for _, def := range added {
+		d.Catalog = d.Catalog.With(def)
+	}
+	d.committed, d.planned.Stored, d.planned.Catalog = graph, domain, d.Catalog
+
+	// Replacing a table can be valid only in the step that has created its readers.
+	d.Apply(statements)
+	return d.Complete()
+}
+
 // continues reports whether a table or view has the rows of its former definition, which may be nil.
 func continues(former, def ast.Definition) bool {
 	return former != nil && astutil.CompiledOf(former).Generation == astutil.CompiledOf(def).Generation

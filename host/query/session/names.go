@@ -50,7 +50,11 @@ func (s *session) usesDraft() bool {
 func (s *session) draftAt(at revision) *ddl.Draft {
 	t := &s.txn
 	if t.draft == nil || t.draft.Committed() != at.graph {
-		t.draft, t.drafted = ddl.NewDraft(at.domain, at.graph), 0
+		if t.draft != nil && t.draft.FollowStaged(at.domain, at.graph, parseQueued(t.queued[t.drafted:])) {
+			t.drafted = len(t.queued)
+		} else {
+			t.draft, t.drafted = ddl.NewDraft(at.domain, at.graph), 0
+		}
 	}
 	if t.drafted < len(t.queued) {
 		t.draft.Apply(parseQueued(t.queued[t.drafted:]))
