@@ -45,6 +45,19 @@ func (f field) column() query.Column {
 	return column
 }
 
+// resultColumn is column for a result. In PostgreSQL's dialect, a numeric keeps its type.
+func (f field) resultColumn(postgres bool) query.Column {
+	column := f.column()
+	if !postgres || f.typ != numericType && f.typ != numericType.array {
+		return column
+	}
+	column.OID, column.Type, column.Padded = uint32(f.typ.oid), types.DecimalOf(numericDigits, numericScale), true
+	if f.typ.class == arrayClass {
+		column.Type = types.ListOf(column.Type)
+	}
+	return column
+}
+
 // argument converts a parameter from Arrow by way of its text format.
 func (x *execution) argument(column arrow.Array, t *pgType) value {
 	if column.IsNull(0) {
@@ -55,10 +68,10 @@ func (x *execution) argument(column arrow.Array, t *pgType) value {
 	return x.computed(x.parseValue(string(text), t))
 }
 
-// resultOf runs a plan.
-func (x *execution) resultOf(p plan) *result {
+// resultOf runs a plan. postgres is as in resultColumn.
+func (x *execution) resultOf(p plan, postgres bool) *result {
 	fields := mapSlice(p.fields, func(f field) arrow.Field {
-		return arrow.Field{Name: f.name, Type: f.column().Type.Arrow(), Nullable: true}
+		return arrow.Field{Name: f.name, Type: f.resultColumn(postgres).Type.Arrow(), Nullable: true}
 	})
 	builders := mapSlice(fields, func(f arrow.Field) array.Builder {
 		return array.NewBuilder(memory.DefaultAllocator, f.Type)
@@ -97,6 +110,8 @@ func appendValue(builder array.Builder, v value) {
 		builder.Append(float32(v.(float64)))
 	case *array.Float64Builder:
 		builder.Append(v.(float64))
+	case *array.Decimal128Builder:
+		builder.Append(resultNumeric(v.(float64)))
 	case *array.StringBuilder:
 		builder.Append(v.(string))
 	case *array.TimestampBuilder:

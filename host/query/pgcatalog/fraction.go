@@ -7,6 +7,9 @@ import (
 	"math"
 	"math/big"
 	"strconv"
+	"strings"
+
+	"github.com/apache/arrow-go/v18/arrow/decimal128"
 
 	"github.com/nervix-go/nervix/host/expr/pgfunc"
 	"github.com/nervix-go/nervix/host/kernel/fault"
@@ -33,6 +36,22 @@ func numericOf(exact *big.Rat) float64 {
 		failInexact()
 	}
 	return f
+}
+
+// A numeric in a result has the digits of a bare numeric column.
+const numericDigits, numericScale = 38, 16
+
+// resultNumeric converts a numeric for a result. It rounds only values that use all digits of the float, as
+// quotients do.
+func resultNumeric(f float64) decimal128.Num {
+	exact := decimalOf(f)
+	places, _ := exact.FloatPrec()
+	isShort := strings.IndexByte(strconv.FormatFloat(math.Abs(f), 'e', -1, 64), 'e') < 15
+	unscaled, _ := new(big.Int).SetString(strings.Replace(exact.FloatString(numericScale), ".", "", 1), 10)
+	if math.Abs(f) >= math.Pow10(numericDigits-numericScale) || places > numericScale && (isShort || unscaled.Sign() == 0) {
+		failInexact()
+	}
+	return decimal128.FromBigInt(unscaled)
 }
 
 // fraction returns the value of type t for a text, which f is nearest to.

@@ -53,5 +53,5 @@ func Scan(ctx context.Context, session Session, name string) (_ arrow.RecordBatc
 	relation := findQualified(name)
 	x := &execution{ctx: ctx, session: session}
 	rows := x.catalog().rowsOf(relation)
-	return x.resultOf(plan{fields: relation.scanFields(), rows: slices.Values(rows)}).batch, nil
+	return x.resultOf(plan{fields: relation.scanFields(), rows: slices.Values(rows)}, false).batch, nil
 }

@@ -36,13 +36,14 @@ type Statement struct {
 	parameterTypes      []*pgType
 	parameters, columns []query.Column
 	computesFractions   bool
+	postgres            bool
 }
 
 // Prepare checks one query. declared has the types that the client chose for the first parameters; a
-// zero Type is inferred. Errors are of type *query.Error.
-func Prepare(text string, declared []query.Column) (_ *Statement, err error) {
+// zero Type is inferred. postgres is set in that dialect. Errors are of type *query.Error.
+func Prepare(text string, declared []query.Column, postgres bool) (_ *Statement, err error) {
 	defer recoverAbort(&err)
-	s := &Statement{text: text}
+	s := &Statement{text: text, postgres: postgres}
 	parsed := s.parse()
 	s.parameterTypes = slices.Repeat([]*pgType{unknownType}, max(parsed.Parameters, len(declared)))
 	for i, column := range declared {
@@ -56,7 +57,7 @@ func Prepare(text string, declared []query.Column) (_ *Statement, err error) {
 		s.bind(x, parsed)
 		s.parameterTypes = mapSlice(s.parameterTypes, (*pgType).known)
 	}
-	s.columns = mapSlice(s.bind(x, parsed).fields, field.column)
+	s.columns = mapSlice(s.bind(x, parsed).fields, func(f field) query.Column { return f.resultColumn(postgres) })
 	s.computesFractions = x.computesFractions
 	s.parameters = mapSlice(s.parameterTypes, func(t *pgType) query.Column { return field{typ: t}.column() })
 	return s, nil
@@ -94,5 +95,5 @@ func (s *Statement) Run(ctx context.Context, session Session, arguments query.Ar
 	for i, t := range s.parameterTypes {
 		x.arguments = append(x.arguments, x.argument(arguments[i], t))
 	}
-	return x.resultOf(s.bind(x, s.parse())), nil
+	return x.resultOf(s.bind(x, s.parse()), s.postgres), nil
 }

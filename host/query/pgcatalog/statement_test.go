@@ -70,7 +70,7 @@ func sessionWith(tables int) Session {
 
 // run returns the rows in the text format, with "|" between the values.
 func run(ctx context.Context, session Session, text string, arguments ...string) (string, error) {
-	s, err := Prepare(text, nil)
+	s, err := Prepare(text, nil, false)
 	if err != nil {
 		return "", err
 	}
@@ -151,7 +151,7 @@ func TestQueries(t *testing.T) {
 			t.Log(err)
 			return states[codeOf(err)]
 		}
-		s, _ := Prepare(d.Input, nil)
+		s, _ := Prepare(d.Input, nil, false)
 		return describeColumns(s.Columns()) + "\n" + rows
 	})
 }
@@ -193,7 +193,7 @@ func TestRouteOf(t *testing.T) {
 func TestParametersTakeTheTypeOfTheirContext(t *testing.T) {
 	const text = "SELECT $1, $2, attname FROM pg_attribute WHERE attrelid = $3::regclass AND attnum > $1 " +
 		"AND atttypid = ANY($4) ORDER BY attnum LIMIT $5"
-	s, err := Prepare(text, nil)
+	s, err := Prepare(text, nil, false)
 	require.NoError(t, err)
 	require.Equal(t, describeColumns(s.Parameters()), ":21 :25 :25 :1028 :20")
 	require.Equal(t, mustRun(t, sessionWith(1), text, "3", "'; --", "public.t0", "{20}", "1"), "3|'; --|c3")

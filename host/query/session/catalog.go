@@ -20,7 +20,7 @@ import (
 )
 
 func (s *session) prepareCatalog(text string, declared []query.Column) (*statement, error) {
-	prepared, err := pgcatalog.Prepare(text, declared)
+	prepared, err := pgcatalog.Prepare(text, declared, s.isPostgres())
 	if err != nil {
 		return nil, err
 	}

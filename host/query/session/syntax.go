@@ -30,7 +30,7 @@ func (s *session) CheckSyntax(ctx context.Context, text string) error {
 		catalogQuery = blankBefore(text[:source.End()], source.Offset)
 	}
 	if s.routeOf(ctx, catalogQuery) != pgcatalog.Executor {
-		_, err := pgcatalog.Prepare(catalogQuery, nil)
+		_, err := pgcatalog.Prepare(catalogQuery, nil, false)
 		return err
 	}
 	return err

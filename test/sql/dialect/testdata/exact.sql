@@ -36,3 +36,8 @@ SHOW search_path
 SELECT count(*) FROM t
 SET search_path = Sales, public
 SELECT count(*) FROM t
+
+-- The interpreter of the catalog returns numerics as such.
+SELECT format_type(23, NULL), 0.1 + 0.2, -relnatts / 4.0, ARRAY[1.5, NULL], NULL::numeric FROM pg_class WHERE relname = 't' ORDER BY 3
+!SELECT format_type(23, NULL), 1.5e-16
+!SELECT format_type(23, NULL), 1e22
