@@ -41,6 +41,8 @@ type source struct {
 type generator struct {
 	*rand.Rand
 	aliases int
+	// dialect, if set, rewrites each form.
+	dialect *strings.Replacer
 }
 
 func pick[T any](g *generator, choices ...T) T { return choices[g.IntN(len(choices))] }
@@ -128,6 +130,9 @@ func (g *generator) expression(from source, k kind, depth int) string {
 }
 
 func (g *generator) fill(from source, form string, depth int) string {
+	if g.dialect != nil {
+		form = g.dialect.Replace(form)
+	}
 	parts := strings.Split(form, "#")
 	for i, part := range parts[1:] {
 		parts[i+1] = g.expression(from, part[0], depth) + part[1:]
