@@ -27,6 +27,8 @@ type Query struct {
 	Text  SQLText
 	// Zone is the name in USING TIME ZONE after the outermost query, or empty.
 	Zone string `shape:"omitzero"`
+	// OfView marks a subquery that a session has put in place of a view. It has no syntax.
+	OfView bool `shape:"omitzero"`
 	// Locking is nil without FOR UPDATE or FOR SHARE.
 	Locking *Locking `shape:"omitzero"`
 }

@@ -81,6 +81,8 @@ type Binding struct {
 	name, stored ident.Name
 	// query is set in place of stored for a view whose stored rows lack the changes of the transaction.
 	query *ast.Query
+	// inputs has the bindings that were applied to query. It is a pointer to keep Binding comparable.
+	inputs *Bindings
 }
 
 // Bindings has an element for each Mention of a statement, or is nil if all of them are zero.
@@ -117,6 +119,17 @@ func (bindings Bindings) ExpandsView() bool {
 	return slices.ContainsFunc(bindings, func(b Binding) bool { return b.query != nil })
 }
 
+// ViewQueries returns the queries that replace views, including those of the views that they read.
+func (bindings Bindings) ViewQueries() (queries []*ast.Query) {
+	for _, b := range bindings {
+		if b.query != nil {
+			queries = append(queries, b.query)
+			queries = append(queries, b.inputs.ViewQueries()...)
+		}
+	}
+	return queries
+}
+
 // CacheKey returns the key for the plan of a statement after Apply, or "" if that must not be cached.
 func (bindings Bindings) CacheKey(text string) string {
 	for _, b := range bindings {
@@ -138,8 +151,6 @@ type Resolver struct {
 	Postgres bool
 	// Eager makes Bind also return the errors for the relations of the draft that are not mentioned.
 	Eager bool
-	// CommitsViews makes a new view fail with ErrUncommitted. Its query would fail for a row that the view skips.
-	CommitsViews bool
 
 	// current caches isCurrent.
 	current  map[ident.Name]bool
@@ -192,7 +203,7 @@ func (r *Resolver) checkAllBindable() error {
 	}
 	for def := range r.Draft.Catalog.OfKind(ident.KindView) {
 		view, ok := def.(*ast.CreateView)
-		if ok && r.Draft.Stored(view) == nil && (!r.Draft.canExpand(view) || hasUnnamedColumn(view)) {
+		if ok && r.Draft.Stored(view) == nil && !r.Draft.canExpand(view) {
 			return ErrUncommitted
 		}
 	}
@@ -222,27 +233,14 @@ func (r *Resolver) bind(name ident.Name, inFrom bool) (Binding, error) {
 		return Binding{}, UnstagedError{def}
 	case *ast.CreateView:
 		isReadable := r.isCurrent(name) && r.Draft.Catalog.ResultTable(name) != nil // a view of constants stores nothing
-		if stored == nil && (r.CommitsViews || !r.Postgres && hasUnnamedColumn(def)) {
-			return Binding{}, ErrUncommitted
-		}
 		if inFrom && !isReadable && r.Draft.canExpand(def) {
-			q, err := r.expand(def)
-			return Binding{name: name, query: q}, err
+			return r.expand(def)
 		}
 		if stored == nil {
 			return Binding{}, ErrUncommitted
 		}
 	}
 	return Binding{name: name, stored: stored.DefName()}, nil
-}
-
-// hasUnnamedColumn reports whether a view selects an expression without an alias. In DuckDB's dialect, the
-// view and its query give that column different names.
-func hasUnnamedColumn(view *ast.CreateView) bool {
-	isUnnamed := func(item ast.SelectItem) bool {
-		return item.Alias.Text == "" && item.Expr.Kind != ast.SQLColumn && item.Expr.Kind != ast.SQLStar
-	}
-	return len(view.Query.Selects) > 0 && slices.ContainsFunc(view.Query.Selects[0].Items, isUnnamed)
 }
 
 // isCurrent reports whether the committed rows of a relation are those that the transaction must see.
@@ -264,18 +262,21 @@ func (r *Resolver) isCurrent(name ident.Name) bool {
 	return r.current[name]
 }
 
-// expand returns the query of a view over committed objects.
-func (r *Resolver) expand(view *ast.CreateView) (*ast.Query, error) {
+// expand binds a view to its query over committed objects.
+func (r *Resolver) expand(view *ast.CreateView) (Binding, error) {
 	r.expanded++
 	if r.expanded > maxExpandedViews {
-		return nil, query.NewError(fault.SQLLimit,
+		return Binding{}, query.NewError(fault.SQLLimit,
 			fmt.Sprintf("the statement reads more than %d views that its transaction has changed", maxExpandedViews),
 			"COMMIT first")
 	}
 	q := astutil.CloneWithoutSpans(view.Query)
 	if r.Postgres {
 		q.Zone = cmp.Or(q.Zone, "UTC")
+	} else {
+		q.OfView = true // otherwise the names of its columns would depend on the port
 	}
+	var inputs Bindings
 	for _, item := range q.Tables() {
 		name := r.Draft.Catalog.InputName(item)
 		if r.Draft.Catalog.Relation(name) == nil {
@@ -283,9 +284,10 @@ func (r *Resolver) expand(view *ast.CreateView) (*ast.Query, error) {
 		}
 		b, err := r.bind(name, true)
 		if err != nil {
-			return nil, err
+			return Binding{}, err
 		}
 		b.apply(Mention{item: item})
+		inputs = append(inputs, b)
 	}
-	return q, nil
+	return Binding{name: view.DefName(), query: q, inputs: &inputs}, nil
 }

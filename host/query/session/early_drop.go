@@ -69,14 +69,14 @@ func (p *planned) needsCommit(at revision, err error) bool {
 	return err != nil && codeOf(err) == fault.SQLUnsupported
 }
 
-// maxStagedTables limits the tables that a transaction of DuckDB's dialect stages. Each one plans the whole
-// queue again, so restoring a dump would take many times longer than with early commits.
+// maxStagedTables limits the tables that a transaction of DuckDB's dialect stages, unless it drops or renames
+// one. Staging costs several times as much as an early commit, which would slow the restore of a dump.
 const maxStagedTables = 10
 
 // prefersEarlyCommit reports whether staging a table could fail a transaction of DuckDB's dialect that
 // succeeds with an early commit.
 func (s *session) prefersEarlyCommit(draft *ddl.Draft, table *ast.CreateTable) bool {
-	if s.settings.readOnly || s.txn.staged >= maxStagedTables {
+	if s.settings.readOnly || s.txn.staged >= maxStagedTables && !replacesExisting(draft, s.txn.queued) {
 		return true
 	}
 	// A table that has gained a column would be copied, which conflicts with every other writer.
@@ -85,11 +85,11 @@ func (s *session) prefersEarlyCommit(draft *ddl.Draft, table *ast.CreateTable) b
 		return true
 	}
 	// Several clients may start with CREATE TABLE IF NOT EXISTS, and only one staged table can get the name.
-	isUnconditional := func(stmt ast.Statement) bool {
-		def, ok := stmt.(ast.Definition)
-		return !ok || !def.Head().IfNotExists
+	createsConditionally := func(stmt ast.Statement) bool {
+		create, ok := stmt.(*ast.CreateTable)
+		return ok && create.IfNotExists && ast.NameIn(s.domain, create.DefName()) == table.DefName()
 	}
-	return !slices.ContainsFunc(parseQueued(s.txn.queued), isUnconditional)
+	return slices.ContainsFunc(parseQueued(s.txn.queued), createsConditionally) && !replacesExisting(draft, s.txn.queued)
 }
 
 // tryEarlyCommit commits the queued definitions in DuckDB's dialect, unless a rollback could then lose a

@@ -104,7 +104,6 @@ func (s *session) bindNames(ctx context.Context, right ident.Right, mentions []d
 		draft := s.draftAt(at)
 		resolver := ddl.Resolver{Names: s.namesIn(draft.Catalog), Draft: draft, Written: s.txn.writes.HasWritten}
 		resolver.Postgres = s.isPostgres()
-		resolver.CommitsViews = !resolver.Postgres && !replacesExisting(draft, s.txn.queued)
 		// Staging a table later would release the snapshot that this statement takes.
 		resolver.Eager = !resolver.Postgres && s.keepsSnapshot() && s.txn.snapshot == nil
 		bindings, err := resolver.Bind(mentions)

@@ -289,6 +289,14 @@ func (p *planned) start(ctx context.Context, call query.Call, repeat *repetition
 }
 
 func (p *planned) attempt(ctx context.Context, call query.Call) (result query.Result, err error) {
+	committed, err := p.commitFailingViews(ctx)
+	if committed {
+		err = p.refresh(ctx)
+	}
+	if err != nil {
+		return result, err
+	}
+
 	result.Command = "SELECT"
 	switch {
 	case p.query != nil:

@@ -56,7 +56,7 @@ func (s *session) createStaged(ctx context.Context, table ast.CreateTable) (iden
 
 // stageTable gives a table of the draft a place for its rows.
 func (s *session) stageTable(ctx context.Context, draft *ddl.Draft, table *ast.CreateTable) error {
-	if s.prefersEarlyCommit(draft, table) {
+	if !s.isPostgres() && s.prefersEarlyCommit(draft, table) {
 		if committed, err := s.tryEarlyCommit(ctx); committed || err != nil {
 			return err
 		}

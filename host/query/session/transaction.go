@@ -59,6 +59,8 @@ type transaction struct {
 	drafted int
 	// observed is the length of queued when a query or write last used the draft.
 	observed int
+	// viewChecks counts the statements that have read uncommitted views; see maxViewChecks.
+	viewChecks int
 	// queueClass is that of queued[:classified].
 	queueClass queueClass
 	classified int

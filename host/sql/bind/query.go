@@ -49,7 +49,10 @@ func (b *Binder) enter(q *ast.Query) (leave func()) {
 			"it must be the outermost SELECT, in a database with DIALECT postgres, on the PostgreSQL port")
 	}
 	restore := b.At(q.Span)
-	final, dialect := b.final, b.Dialect
+	final, dialect, inlinedViews := b.final, b.Dialect, b.inlinedViews
+	if q.OfView {
+		b.inlinedViews++
+	}
 	if q.Zone != "" {
 		b.useZone(q.Zone)
 	}
@@ -57,7 +60,7 @@ func (b *Binder) enter(q *ast.Query) (leave func()) {
 		b.final = q.Final
 	}
 	return func() {
-		b.final, b.Dialect = final, dialect
+		b.final, b.Dialect, b.inlinedViews = final, dialect, inlinedViews
 		restore()
 	}
 }

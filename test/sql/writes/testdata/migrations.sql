@@ -57,7 +57,7 @@ BEGIN; ALTER TABLE t RENAME TO old; SELECT 1; CREATE TABLE IF NOT EXISTS t (id T
 INSERT INTO t SELECT id FROM old; SELECT max(id) || '!' FROM t => 3!
 ROLLBACK
 DROP TABLE t; SELECT * FROM missing => ERROR 42P01
-BEGIN; DROP TABLE wider; CREATE VIEW halved AS SELECT max(id) / 2 AS n FROM t; INSERT INTO t VALUES (7); SELECT n FROM halved => 3.5
+BEGIN; CREATE VIEW halved AS SELECT max(id) / 2 AS n FROM t; INSERT INTO t VALUES (7); SELECT n FROM halved => 3.5
 ROLLBACK; SELECT * FROM halved => ERROR 42P01
 
 -- Definitions of NSPL are committed early, unless a rollback would then lose the copy.
