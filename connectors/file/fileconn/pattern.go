@@ -96,7 +96,7 @@ func (p *pattern) begin(previous *member) (out sdk.SourceOpened, err error) {
 	}
 	matching := p.listed.matching.all
 	if len(matching) == 0 && !p.follow && !p.matchedBefore() {
-		return out, sdk.Definitive(errors.New(noMatch + "; check the path, or add FOLLOW to wait for files"))
+		return out, sdk.Definitive(errors.New(noMatch + "; check the path (with FOLLOW, views and ingestors wait for files)"))
 	}
 	// Verifying a position can take long in a file that is compressed or read WHOLE.
 	known := slices.Concat(p.members, p.parked)

@@ -173,7 +173,7 @@ func (d *directory) requireMatch() error {
 	if _, err := d.root.Entries(d.path); err == nil {
 		return sdk.Definitive(fmt.Errorf("%s is a directory; read its files with '%s/**/*%s'", full, d.path, extension))
 	}
-	return sdk.Definitive(fmt.Errorf("%s: no such file; check the path, or add FOLLOW to wait for it", full))
+	return sdk.Definitive(fmt.Errorf("%s: no such file; check the path (with FOLLOW, views and ingestors wait for it)", full))
 }
 
 func (d *directory) list(ctx context.Context, _ func(object) bool) ([]object, error) {
