@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/client"
+	"github.com/nervix-go/nervix/internal/soak"
 	"github.com/nervix-go/nervix/test/kit/nodes"
 )
 
@@ -277,4 +278,33 @@ func TestFailingTargetsDoNotDelayAMigration(t *testing.T) {
 
 	m.source.query(forEach(all, "ALTER TABLE @ ALTER id TYPE text; INSERT INTO @ VALUES ('two')"))
 	m.awaitCopy("healthy", "TABLE healthy")
+}
+
+// Waiting for each of these tables would take longer than the test waits.
+func TestHangingTargetDelaysAMigrationOnce(t *testing.T) {
+	soak.Only(t, "it waits for two timeouts")
+	const tables = 25
+	forEach := func(statement string) (script string) {
+		for i := range tables {
+			script += strings.ReplaceAll(statement, "@", fmt.Sprint("t", i)) + ";"
+		}
+		return script
+	}
+	m := newMirrored(t, forEach("CREATE TABLE @ (id int PRIMARY KEY); INSERT INTO @ VALUES (1)"))
+	server := m.target.Another(t)
+	m.target = &database{Server: server, t: t, schema: "public", url: server.URL, psqlURL: server.URL}
+	m.Serve()
+	m.Apply(m.program(createMirror + "START;"))
+	awaitCopies := func() {
+		for i := range tables {
+			m.awaitCopy(fmt.Sprint("t", i), fmt.Sprint("TABLE t", i))
+		}
+	}
+	awaitCopies()
+
+	resume := server.Freeze(t) // only new connections hang, so the emitters report no error
+	m.source.query(forEach("ALTER TABLE @ ALTER id TYPE text; INSERT INTO @ VALUES ('two')"))
+	m.AwaitResponse("d", "SELECT * FROM shop_t0", "two")
+	resume()
+	awaitCopies()
 }
