@@ -282,7 +282,7 @@ manual: build
 # The simulations come first. The rest stops after SOAK, and the next run continues.
 # For the flags, run bin/soak-runner -help.
 SOAK ?= 30m
-soak: build lake dist-capi previous $(if $(HAS_PREVIOUS),$(RELEASE_04)/ready) onnx onnx-models ## fuzz and run the long tests, for SOAK=30m
+soak: build lake dist-capi previous $(if $(HAS_PREVIOUS),$(RELEASE_04)/ready) onnx onnx-models ## fuzz and run the long tests for SOAK=30m, and then the trial
 	tools/servers.sh install
 	tools/servers.sh install-pgtools
 	$(MAKE) test-race RACE_SKIP= RACE_TESTS="$(SIMULATIONS) $$(echo $(LARGE_PACKAGES))"
@@ -295,6 +295,15 @@ soak: build lake dist-capi previous $(if $(HAS_PREVIOUS),$(RELEASE_04)/ready) on
 	  NERVIX_SERVERS=required NERVIX_ONNX=required \
 	  NERVIX_PREFIX="$(abspath $(BIN))/capi" NERVIX_ARCHIVE="$(CURDIR)/dist/$(CAPI_DIST).tar.gz" \
 	  $(BIN)/soak-runner -bin $(BIN) -budget $(SOAK) $(SOAK_FLAGS)
+	$(MAKE) trial
+
+# TRIAL=0 skips the trial. TRIAL_FLAGS goes to the test, for example TRIAL_FLAGS='-views 10'.
+TRIAL ?= 2h
+.PHONY: trial
+trial: build capi previous ## run three nodes with clients, an upgrade and faults, for TRIAL=2h
+	tools/servers.sh install
+	$(WITH_PREVIOUS) NERVIX_SERVERS=required NERVIX_PROGRAMS="$(abspath $(BIN))" NERVIX_PREFIX="$(abspath $(BIN))/capi" \
+	  $(GO) test -vet=off -count=1 -v -timeout 0 ./test/cluster/trial -duration $(TRIAL) $(TRIAL_FLAGS)
 
 # Release archives. Set the version with VERSION=0.5.0.
 .PHONY: dist dist-programs release packaging-test
