@@ -69,6 +69,17 @@ type Summary struct {
 	LastRecordNS int64 `json:",omitempty"`
 }
 
+const discardedDetail = generations.DiscardedReason + "; " + generations.DiscardedHint
+
+// SummarizeStopped returns the status of a table or view in a stopped domain. incomplete may be nil.
+func SummarizeStopped(graph *model.Graph, ref ident.Ref, incomplete *loss.Report) Summary {
+	s := Summary{Name: ref.Name, Kind: ref.Kind, Status: "stopped", Incomplete: incomplete != nil}
+	if generations.IsDiscarded(graph.Catalog().Find(ref)) { // START does not repair it
+		s.Status, s.Detail = "failed", discardedDetail
+	}
+	return s
+}
+
 // SummarizeRelation returns the status and measurements of a table or view in a running domain.
 // parts has the operators of all its generations. pending and incomplete may be nil.
 func SummarizeRelation(
@@ -112,7 +123,7 @@ func SummarizeRelation(
 	s.Status, s.Detail = string(StatusRunning), epochDetail(epochs)
 	switch {
 	case pending == nil && generations.IsDiscarded(graph.Catalog().Find(ref)):
-		s.Status, s.Detail = "failed", generations.DiscardedReason+"; "+generations.DiscardedHint
+		s.Status, s.Detail = "failed", discardedDetail
 	case failure != "":
 		s.Status, s.Detail = string(StatusBlocked), failure
 	case orZero(epochs).Lagging:

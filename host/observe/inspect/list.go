@@ -72,7 +72,7 @@ func (l *lister) relation(ctx context.Context, def ast.Definition) describe.Summ
 	ref := graph.Catalog().Ref(def)
 	incomplete := l.marks.Report(ref)
 	if d.Status == registry.Stopped {
-		return describe.Summary{Name: ref.Name, Kind: ref.Kind, Status: "stopped", Incomplete: incomplete != nil}
+		return describe.SummarizeStopped(graph, ref, incomplete)
 	}
 	parts, err := i.observeParts(ctx, d, graph, def)
 	if err != nil {
