@@ -125,3 +125,18 @@ func goAdmits(k *C.nx_domain_clock, utc C.int64_t, events *C.int64_t, count C.si
 			unsafe.Slice((*bool)(unsafe.Pointer(admitted)), count)))
 	})
 }
+
+//export goTakeNotice
+func goTakeNotice(number C.uint64_t, out **C.nx_result, err **C.nx_error) C.nx_status {
+	return answer(err, func() error {
+		s, _, failed := find(number, "")
+		if failed != nil {
+			return failed
+		}
+		cause := s.waitCause.Swap(nil)
+		if cause == nil {
+			return errTimeout
+		}
+		return giveResult(client.Outcome{Text: "waiting for " + *cause}, out)
+	})
+}

@@ -115,6 +115,13 @@ nx_status nx_session_execute_with(nx_session *s, const char *domain, const char 
   return with_object(goExecute(call, domain, statement, NULL, parameters, out, err), out, err);
 }
 
+nx_status nx_session_take_notice(nx_session *s, nx_result **out, nx_error **err) {
+  if (out) *out = NULL;
+  ENTER(s, KIND_SESSION, "the session");
+  NEED(out);
+  return with_object(goTakeNotice(s->number, out, err), out, err);
+}
+
 const char *nx_result_text(const nx_result *r) { return object_is(r, KIND_RESULT) ? r->text : ""; }
 const char *nx_result_json(const nx_result *r) { return object_is(r, KIND_RESULT) ? r->json : NULL; }
 const char *nx_result_warnings(const nx_result *r) { return object_is(r, KIND_RESULT) ? r->warnings : NULL; }

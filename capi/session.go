@@ -33,6 +33,8 @@ type session struct {
 	wakeup *wakeup
 	// domain is that of calls that name none; it may be empty.
 	domain atomic.Pointer[string]
+	// waitCause is the newest argument of client.Config.Waiting, until nx_session_take_notice takes it.
+	waitCause atomic.Pointer[string]
 }
 
 // open connects, and gives handle its number and descriptors. After an error nothing refers to handle.
@@ -57,6 +59,7 @@ func open(handle *C.nx_session, words []string, timeout time.Duration) error {
 	config.Monotonic = func() time.Duration { return time.Duration(C.process_monotonic_ns()) }
 	s := &session{wakeup: w}
 	s.domain.Store(&config.Domain)
+	config.Waiting = func(cause string) { s.waitCause.Store(&cause) }
 	err = within(library, timeout, func(ctx context.Context) (err error) {
 		s.client, err = client.Dial(ctx, config)
 		return err

@@ -155,6 +155,10 @@ int64_t nx_result_affected(const nx_result *r);    /* the rows that a write has 
 const char *nx_result_warnings(const nx_result *r);
 void nx_result_release(nx_result *r);
 
+/* A statement that has waited a few seconds for a view leaves a notice, whose nx_result_text names the view and the cause.
+ * This takes the newest one, or returns NX_TIMEOUT at once. Call it after a timeout, or from another thread. Since 1.4. */
+nx_status nx_session_take_notice(nx_session *s, nx_result **out, nx_error **err);
+
 /* ---- values; since 1.4 ---- */
 
 /* The types of columns, each named like the functions that read, bind and append it. The Arrow schema has the exact ones.

@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Warnings about incomplete results."""
+"""Warnings about incomplete results, and notices about views that lag."""
+
+import pytest
 
 import nervix
 
@@ -20,3 +22,17 @@ def test_warnings(connection: nervix.Connection) -> None:
         assert result.warnings == warnings
     with connection.subscribe("total") as subscription:
         assert subscription.warnings == warnings
+
+
+def test_lag_notice(connection: nervix.Connection, caplog: pytest.LogCaptureFixture) -> None:
+    connection.execute("CREATE TABLE t (id BIGINT)")
+    connection.execute("CREATE VIEW pairs AS SELECT max(a.id * b.id) AS n FROM t a, t b")
+    connection.execute("START")
+    connection.execute("INSERT INTO t SELECT i FROM range(100000) r(i)")
+    for timeout in (4, 20):  # a busy node sends the notice later
+        with pytest.raises(nervix.Error):
+            connection.query("SELECT * FROM pairs", timeout=timeout)
+        if caplog.text:
+            break
+    connection.execute("DROP VIEW pairs")
+    assert "waiting for VIEW pairs: it lags" in caplog.text

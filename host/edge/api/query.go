@@ -13,6 +13,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/waits"
 	"github.com/nervix-go/nervix/host/query"
 )
 
@@ -22,6 +23,8 @@ const chunkBytes = 64 << 10
 type queryRequest struct {
 	Text, Domain string
 	Parameters   parameters
+	// Notices asks for lines of the type waiting, which precede that of the type open.
+	Notices bool
 }
 
 // parameters are the values of $1, $2 and so on. Numbers keep their digits.
@@ -56,10 +59,18 @@ func (s *Server) query(w http.ResponseWriter, r *http.Request, l *login) (any, e
 	}
 	ctx := r.Context()
 	out := &lineWriter{response: w}
+	if body.Notices {
+		ctx = waits.WithListener(ctx, out.writeWaiting)
+	}
 	fields, rows, err := s.config.Queries.Stream(ctx, query.StreamRequest{
 		User: l.user, Domain: ident.Domain(domain), Text: body.Text, Parameters: body.Parameters.text(),
 		WarningsChanged: out.writeWarnings,
 	})
+	if err != nil && out.waited { // the status has been sent
+		out.buffer = encode(errorLine(err))
+		_ = out.flush() // it fails only if the client is gone
+		return nil, nil
+	}
 	if err != nil {
 		return nil, query.Diagnose(err)
 	}
@@ -73,11 +84,15 @@ func (s *Server) query(w http.ResponseWriter, r *http.Request, l *login) (any, e
 	count, err := out.copyRows(ctx, rows, func() bool { return l.valid(s.config.States.State(), osclock.Mono()) })
 	last := map[string]any{"type": "end", "rows": count}
 	if err != io.EOF {
-		last = map[string]any{"type": "error", "error": failureOf(query.Diagnose(err))}
+		last = errorLine(err)
 	}
 	out.buffer = append(out.buffer, encode(last)...)
 	_ = out.flush() // it fails only if the client is gone
 	return nil, nil
+}
+
+func errorLine(err error) map[string]any {
+	return map[string]any{"type": "error", "error": failureOf(query.Diagnose(err))}
 }
 
 // lineWriter writes the body of a streamed result. A client that does not read for ioTimeout is disconnected.
@@ -86,6 +101,18 @@ type lineWriter struct {
 	// rows is nil until the statement has started.
 	rows   *rowjson.Writer
 	buffer []byte
+	waited bool // writeWaiting has sent a line
+}
+
+// writeWaiting is a listener of package waits. Its line overtakes the buffered warnings.
+func (w *lineWriter) writeWaiting(cause string) {
+	if cause == "" {
+		return
+	}
+	setContentType(w.response.Header(), "application/x-ndjson")
+	notice := lineWriter{response: w.response, buffer: encode(map[string]any{"type": "waiting", "cause": cause})}
+	_ = notice.flush() // if the client is gone, the request's context ends
+	w.waited = true
 }
 
 // writeWarnings implements query.StreamRequest.WarningsChanged.

@@ -386,6 +386,9 @@ func (k *socket) statements(c *call, r socketStatements) any {
 	if open := k.handler.Transaction(); !open.IsZero() {
 		reply["transaction"] = map[string]string{"id": open.String(), "state": wire.TransactionOpen.String()}
 	}
+	if out.WaitedFor != "" {
+		reply["waited_for"] = out.WaitedFor
+	}
 	if out.Error != nil {
 		reply["error"], reply["status"] = out.Error, out.Error.status
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/waits"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
 	"github.com/nervix-go/nervix/host/session/commands"
@@ -42,6 +43,8 @@ type statementsRequest struct {
 type results struct {
 	Results []result `json:"results"`
 	Error   *failure `json:"error,omitempty"`
+	// WaitedFor names the last view for which a statement has waited a few seconds, with the cause.
+	WaitedFor string `json:"waited_for,omitempty"`
 }
 
 // result is the outcome of one statement, in the form of nervix --format jsonl.
@@ -228,7 +231,7 @@ func (x *execution) send(ctx context.Context, c script.Command) script.Result {
 		out = failedWith(fault.APITooLarge, fmt.Sprintf(
 			"the results have more than %d bytes; the statement did not run", MaxResultBytes))
 	default:
-		out = x.command(ctx, c)
+		out = x.command(ctx, c, func(cause string) { x.out.WaitedFor = cmp.Or(cause, x.out.WaitedFor) })
 	}
 	if c.Tentative && out.Disposition == wire.DispositionUnknown {
 		reference := out.Reference
@@ -245,7 +248,7 @@ func (x *execution) send(ctx context.Context, c script.Command) script.Result {
 
 // command executes one statement. Only a read is interrupted when ctx ends: the session has to learn
 // the outcome of a change, for example to revert a transaction that it began.
-func (n *session) command(ctx context.Context, c script.Command) wire.CommandOutcome {
+func (n *session) command(ctx context.Context, c script.Command, waiting func(cause string)) wire.CommandOutcome {
 	r := wire.CommandRequest{
 		Reference: c.Reference, Domain: c.Domain, Text: c.Text, Format: wire.FormatJSON, Attach: n.attach,
 		AcceptsWarnings: true,
@@ -264,7 +267,7 @@ func (n *session) command(ctx context.Context, c script.Command) wire.CommandOut
 	if n.attach = ""; !ast.TraitsOf(c.Stmt).Reads() {
 		ctx = n.server.ctx
 	}
-	ctx, cancel := osclock.WithTimeout(ctx, statementTimeout)
+	ctx, cancel := osclock.WithTimeout(waits.WithListener(ctx, waiting), statementTimeout)
 	defer cancel()
 	reply := n.handler.Reviewed(ctx, r, n.preview, func() bool { return true })
 	if rejected, ok := reply.(wire.RequestRejected); ok {

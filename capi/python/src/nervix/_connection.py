@@ -25,7 +25,7 @@ from ._parameters import encode_parameters
 from ._producer import CLOSE_SECONDS, Producer
 from ._query import QueryResult
 from ._readers import Consumer, QueryStream, Subscription
-from ._warnings import ResultWarning, warnings_of_result
+from ._warnings import ResultWarning, log_notice, warnings_of_result
 
 _connections: WeakSet[Connection] = WeakSet()
 
@@ -284,7 +284,10 @@ class Connection:
             with self._session as session:
                 request(session)
 
-        interruptible(run)
+        try:
+            interruptible(run, lambda: log_notice(self._session))
+        finally:
+            log_notice(self._session)
 
     def _execute(
         self,

@@ -89,6 +89,7 @@ ptr nx_batch_retain ptr
 void nx_batch_release ptr
 int nx_query_schema ptr ptr ptr
 int nx_query_next ptr i64 ptr ptr
+int nx_session_take_notice ptr ptr ptr
 int nx_query_warnings ptr ptr ptr
 int nx_query_fd ptr
 int nx_subscription_next ptr i64 ptr ptr
@@ -327,11 +328,11 @@ def receive(
             handle.check()
 
 
-def interruptible(request: Callable[[], T]) -> T:
+def interruptible(request: Callable[[], T], poll: Callable[[], None] = lambda: None) -> T:
     """Runs a request so that signal handlers can run meanwhile. After Ctrl-C it completes in the background.
 
     A short native timeout would cancel the request, and nx_session_interrupt would also cancel those of
-    other threads. So the main thread, which alone handles signals, delegates the call.
+    other threads. So the main thread, which alone handles signals, delegates the call. It calls poll while it waits.
     """
     check_fork()
     if threading.current_thread() is not threading.main_thread():
@@ -349,6 +350,8 @@ def interruptible(request: Callable[[], T]) -> T:
         worker.start()
     except RuntimeError:  # no thread can start while the interpreter exits
         return request()
+    worker.join(POLL_SECONDS)
     while worker.is_alive():
+        poll()
         worker.join(POLL_SECONDS)
     return future.result()

@@ -2,11 +2,14 @@
 """Warnings about the tables and views that were read."""
 
 import json
+import logging
+from contextlib import suppress
 from ctypes import byref
 from dataclasses import dataclass
 from typing import Any
 
-from ._native import Handle, Owned, call, lib
+from ._errors import Error
+from ._native import Handle, Owned, attempt, call, from_c, lib
 
 
 @dataclass(frozen=True)
@@ -34,3 +37,11 @@ def warnings_of_stream(handle: Handle, function: Any) -> tuple[ResultWarning, ..
     with handle as stream:
         call(function, stream, byref(result))
     return warnings_of_result(result)
+
+
+def log_notice(connection: Handle) -> None:
+    """Logs the view for which a statement has waited, if there is one and the connection is open."""
+    notice = Owned(lib.nx_result_release)
+    with suppress(Error), connection as session:
+        if attempt(lib.nx_session_take_notice, session, byref(notice)):
+            logging.getLogger("nervix").warning("%s", from_c(lib.nx_result_text(notice)))
