@@ -70,6 +70,9 @@ func (x *execution) configureEpochs(t *topology) error {
 	for _, c := range t.components {
 		plan := t.whole.ByRef[c.ref]
 		c.delaysCommits.Store(grouping.has(plan) && grouping.sharesWriteLog(plan))
+		if isLookup(c.plan) && plan != nil {
+			c.lookupInputs.Store(new(grouping.lookupInputs(plan)))
+		}
 		if grouping.has(plan) && joinsGroup(plan) {
 			ports = append(ports, c.epochs)
 		}

@@ -35,6 +35,7 @@ func keyedKindOf(c Config, k ident.Kind, specOf func(site) stateful.Spec) kind {
 			config := stateful.Config{Setup: s.setup(), Spec: specOf(s), Upstream: s.upstream(), Fail: s.x.stateFailed}
 			config.Region = s.region
 			config.MayLag, config.LagLimits = s.instance.mayLag, c.LagLimits
+			config.Published, config.LookupLags = s.instance.publishedDownstream, s.instance.lookupLags
 			config.DiskLow, config.LagsForever = s.x.engine.diskLow, s.inDiscardedView()
 			config.Missed = s.missed()
 			config.Upgrading = s.x.engine.upgrading.Load
@@ -97,24 +98,6 @@ func (i *instance) expandsConstants() bool {
 
 // makesRows reports whether a stateful operator must be throttled when the sources stop.
 func (i *instance) makesRows() bool { return keyOf(i.ref) == writeLogKey || i.expandsConstants() }
-
-// mayLag reports whether the operator may fall behind, so that the writers of its epoch group need not wait
-// for it. The results of a lookup or of event time downstream would depend on that.
-func (i *instance) mayLag() bool {
-	t, e := i.x.current(), i.x.engine
-	if !i.delaysCommits.Load() || e.config.Transient || e.upgrading.Load() {
-		return false
-	}
-	if i.ref.Kind == ident.KindInvoker { // it holds back its watermark, and guests promise no timing
-		return true
-	}
-	dependsOnTiming := func(reader *model.Node) bool {
-		isLookup := reader.Ref.Kind == ident.KindJoiner && model.PlanOf[model.Joiner](reader).Current
-		return isLookup || followsWatermark(reader)
-	}
-	plan := t.whole.ByRef[i.ref]
-	return plan != nil && !slices.ContainsFunc(t.whole.Downstream([]*model.Node{plan}), dependsOnTiming)
-}
 
 // stateFailed handles a failure to read or commit keyed state. The state in memory may be ahead of the
 // store then, so the execution cannot continue. Unless the stored state is damaged, a new execution

@@ -92,7 +92,7 @@ func statelessKind[R runner](build func(runtime.Setup) R) kind {
 		build: func(s site) (runner, error) { return build(s.setup()), nil },
 		compare: func(old, next *model.Graph, ref ident.Ref) action {
 			a := compareWiring(old, next, ref)
-			if a == reconfigure && old.Node(ref.Kind, ref.Name).CallsGuests {
+			if a == reconfigure && old.Node(ref.Kind, ref.Name).SlowCalls {
 				return reconfigureDrained // a batch may be in a section, and must not see both plans
 			}
 			return a

@@ -110,6 +110,8 @@ type run struct {
 
 	// from is the row of env that the nodes see as row 0.
 	from int
+	// inSection is set once Poll has entered Env.Section, until the attempt ends.
+	inSection bool
 	// metered is set during an attempt. allocated is what it has charged, in bytes, and reserved the part
 	// of that which the Meter has granted.
 	metered             bool

@@ -73,6 +73,10 @@ func (r *run) attempt(env *Env, from, to int, evaluate func()) (reason abortReas
 	r.start(env, from, to)
 	defer func() {
 		r.release()
+		if r.inSection {
+			r.inSection = false
+			env.Section.Leave()
+		}
 		switch value := recover().(type) {
 		case nil:
 		case abortReason:
@@ -112,8 +116,12 @@ func (r *run) reserve() {
 	}
 }
 
-// Poll implements builtin.Meter.
+// Poll implements builtin.Meter. The attempt has taken long, so its rest runs in the Section.
 func (r *run) Poll() {
+	if r.metered && !r.inSection && r.env.Section != nil {
+		r.inSection = true
+		r.env.Section.Enter()
+	}
 	if r.metered && r.mem.meter != nil && !r.mem.meter.Continue() {
 		panic(interrupted)
 	}

@@ -29,12 +29,12 @@ type Env struct {
 	Scratch *Scratch
 	// TextLimit lowers the bytes a text column may hold; 0 leaves the limit of an evaluation.
 	TextLimit int
-	// Section, if not nil, is told about each call of a WASM function, which may take long.
+	// Section, if not nil, is told about each call of a WASM function, and about long computations.
 	Section Section
 }
 
 // Section lets the owner of an Env do other work during a long call. Between Enter and Leave, the
-// evaluation still owns the Env and its Scratch.
+// evaluation still owns the Env and its Scratch. The calls may nest.
 type Section interface {
 	Enter()
 	Leave()

@@ -126,6 +126,7 @@ func (n *node) add(whole wholePlan) bool {
 	plan.Branch = n.branch
 	plan.Dependencies = n.dependencies
 	plan.CallsGuests = n.callsGuests()
+	plan.SlowCalls = plan.CallsGuests || hasCostlyExpression(n.e.def)
 	if attachment := ast.AttachmentOf(n.e.def); attachment != nil {
 		plan.Attached = *attachment == ast.Attached
 	}

@@ -395,3 +395,20 @@ func (n *node) callsGuests() bool {
 		return ref.Kind == ident.KindUDF && f != nil && f.Guests
 	})
 }
+
+// hasCostlyExpression reports whether def is a projection or join of a view with an expression for which
+// expr.IsCostly holds.
+func hasCostlyExpression(def ast.Definition) bool {
+	if !ast.IsGenerated(def) {
+		return false
+	}
+	switch def := def.(type) {
+	case *ast.CreateJoiner:
+		return expr.IsCostly(def.On)
+	case *ast.CreateProcessor:
+		return expr.IsCostly(def.Filter) || slices.ContainsFunc(def.Routes, func(r ast.Route) bool {
+			return slices.ContainsFunc(r.Construct.Set, func(a ast.Assignment) bool { return expr.IsCostly(a.Value) })
+		})
+	}
+	return false
+}

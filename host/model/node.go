@@ -42,6 +42,8 @@ type Node struct {
 	layout      stateLayout
 	// CallsGuests reports whether the operator reads relays and calls a WASM function.
 	CallsGuests bool
+	// SlowCalls is CallsGuests, or that a part of a view has an expression for which expr.IsCostly holds.
+	SlowCalls bool
 
 	storedAs ident.Name // empty if it equals the name
 	whole    wholePlan

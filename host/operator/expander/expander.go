@@ -63,7 +63,7 @@ func Spec(plan *model.Expander) stateful.Spec {
 		spec.Violation = plan.Message
 	}
 	spec.Commutes = expandsChanges(plan)
-	// The compiler puts an expander without a list or series before a WASM function.
+	// The compiler puts an expander without a list or series before a function that may be slow.
 	spec.Buffers = spec.Commutes && plan.List == model.NoField && plan.Series == nil
 	return spec
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/nervix-go/nervix/host/operator/stateful"
 )
 
-// detachedRound is a round whose residual calls a slow WASM function. Its probe is suspended where the
+// detachedRound is a round whose residual calls a slow function. Its probe is suspended where the
 // round began. The branch does not change meanwhile, so the probe collects the same candidates when it
 // resumes, and then finds their verdicts here. After a restart they are computed again.
 type detachedRound struct {

@@ -72,7 +72,8 @@ func Spec(plan *model.Joiner) stateful.Spec {
 	})
 	spec.IgnoresOrigins = true
 	updating := plan.Sides[left].Weighted() || plan.Sides[right].Weighted()
-	spec.Commutes = updating && !plan.EventTime && !plan.Current && !plan.AsOf && len(plan.Dependencies) == 0
+	spec.Commutes = updating && !plan.EventTime && !plan.Current && len(plan.Dependencies) == 0
+	spec.Revises = spec.Commutes && plan.AsOf
 	spec.Programs = slices.Concat(plan.Sides[left].Keys, plan.Sides[right].Keys)
 	if plan.Current {
 		spec.Awaits = &stateful.AwaitedInput{Input: int(right), Lookup: true}

@@ -155,6 +155,7 @@ func (m *partitionStore) Layouts() []keyed.Layout {
 
 // Finish implements stateful.Machine.
 func (m *partitionStore) Finish(s *stateful.Step) {
+	s.Work += int64(m.page.work / visitsPerWork)
 	m.page.endStep()
 	m.machine.Finish(s)
 }

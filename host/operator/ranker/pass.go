@@ -24,21 +24,28 @@ type pass struct {
 	cursor, peerCursor []byte
 }
 
+// maxPassGroups ends the step of a pass that visits many groups, but changes few.
+const maxPassGroups = 1 << 15
+
 // runPass completes or suspends t.pass.
 func (t *topN) runPass(s *stateful.Step) {
 	p, limit := &t.pass, t.plan.Limit
-	complete, progressed := true, false
+	complete, visited := true, 0
 	s.Scan(p.branch, groups, p.cursor, t.after(p.partition), false, func(subkey, value []byte) bool {
 		if p.nextRank > limit && len(p.end) > 0 && bytes.Compare(subkey, p.end) >= 0 {
 			return false
 		}
-		complete = (!progressed || !s.ShouldYield()) && t.rankGroup(s, subkey, value)
-		progressed = true
+		complete = (visited == 0 || !s.ShouldYield()) && t.rankGroup(s, subkey, value)
+		visited++
+		if visited == maxPassGroups {
+			s.Yield()
+		}
 		if !complete {
 			p.cursor = append(p.cursor[:0], subkey...)
 		}
 		return complete
 	})
+	s.Work += int64(visited / visitsPerWork)
 	if !complete {
 		t.suspendPass(s)
 	} else if p.nextRank <= limit && len(p.end) > 0 {

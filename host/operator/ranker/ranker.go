@@ -32,6 +32,9 @@ import (
 // maxSortKeyBytes bounds the encoded values of ORDER BY, which cannot be stored as a digest.
 const maxSortKeyBytes = 16 << 10
 
+// visitsPerWork is how many visits of rows count as one unit of stateful.Step.Work, which is a result.
+const visitsPerWork = 16
+
 // Spec returns the description of a ranker for the driver.
 func Spec(plan *model.Ranker) stateful.Spec {
 	spec := stateful.RelationalSpec(&plan.Relational, func() stateful.Machine {
@@ -51,6 +54,8 @@ func Spec(plan *model.Ranker) stateful.Spec {
 	})
 	spec.LazyTimers = plan.InTimeOrder
 	spec.KeepsTimers = plan.Gap > 0 && isRunning(plan)
+	spec.Commutes = !plan.EventTime && plan.Match == nil && len(plan.Dependencies) == 0
+	spec.Revises = spec.Commutes
 	return spec
 }
 

@@ -15,6 +15,7 @@ import (
 // overwritten in place, because units of work point into it, so it must not be shared.
 func (b *Base) Reconfigure(next *model.Node) {
 	b.Plan.Filter, b.Plan.CallsGuests = next.Filter, next.CallsGuests
+	b.Plan.SlowCalls = next.SlowCalls
 	flushChanged := !slices.EqualFunc(b.Plan.Inputs, next.Inputs, func(a, b model.Input) bool { return a.Collect == b.Collect })
 	copy(b.Plan.Inputs, next.Inputs)
 	copy(b.Plan.Routes, next.Routes)

@@ -40,6 +40,7 @@ type inputWait struct {
 	caughtUp bool
 	since    int64
 	loaded   bool // see Step.Loaded
+	lagging  bool // Config.LookupLags in the current Run
 	nextLog  vtime.Mono
 }
 
@@ -72,10 +73,14 @@ func (u *unit) endWaits(l *lanes.Lane, now vtime.Logical) bool {
 	if u.spec.Awaits == nil {
 		return false
 	}
+	// A unit is drained only if nothing upstream of it lags.
+	lookupLags := u.op.config.LookupLags
+	u.wait.lagging = u.spec.Awaits.Lookup && u.group.stage != draining && lookupLags != nil && lookupLags()
+
 	var oldest int64
 	var waiting bool
 	u.locked(func() { oldest, waiting = u.oldestWait() })
-	if !waiting {
+	if !waiting || u.wait.lagging {
 		u.wait.caughtUp = false // the phase is not observed until the next wait
 		return false
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 )
 
-// A unit with Spec.Buffers does no work of its own. It lags when its reader, which calls a WASM function, has
+// A unit with Spec.Buffers does no work of its own. It lags when its reader, which calls a slow function, has
 // been busy for LagLimits.RunnerDelay. It then sends one portion of its queue at a time. The other rows can
 // still be cancelled by a retraction, and a pause does not wait for them.
 
@@ -21,7 +21,7 @@ const (
 	// firstRows is how many rows a current unit sends in an epoch before its reader has applied any.
 	firstRows = 4
 
-	bufferLagReason = "it lags behind its input, because a WASM function is slow or keeps failing"
+	bufferLagReason = "it lags behind its input, because a function is slow or keeps failing"
 )
 
 // bufferLag is what a unit needs besides lagState under Spec.Buffers.

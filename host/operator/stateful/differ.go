@@ -160,7 +160,7 @@ func (u *unit) defersChanges(spilled bool) bool {
 	if u.group.stage == sealed {
 		return true
 	}
-	if u.group.stage != collecting || !u.changes.started {
+	if u.group.stage != collecting || !u.changes.started || u.lag.active {
 		return false
 	}
 	// Entries that wait could be spilled, and would have to be read again.

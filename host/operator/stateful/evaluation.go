@@ -7,7 +7,7 @@ import (
 	"github.com/nervix-go/nervix/host/operator/runtime"
 )
 
-// An Evaluation computes an expression with WASM functions for a machine with Spec.Commutes.
+// An Evaluation computes an expression with slow functions for a machine with Spec.Commutes.
 //
 // The evaluations of one epoch may take LagLimits.RunnerDelay. One that takes longer is detached from its
 // step, and the unit lags. It then queues its input, and gives the machine no rows or timers until the
@@ -52,7 +52,7 @@ func (e *Evaluation) Cancel() { e.call.cancelled.Store(true) }
 // allowEvaluations sets the result of Step.MayDetach for a machine that is no Runner.
 func (u *unit) allowEvaluations() {
 	mayLag := u.op.config.MayLag
-	if u.spec.Commutes && u.op.built.CallsGuests && u.epoch != nil && mayLag != nil && mayLag() {
+	if u.spec.Commutes && u.op.built.SlowCalls && u.epoch != nil && mayLag != nil && mayLag() {
 		u.step.detacher = u
 	}
 }

@@ -43,11 +43,13 @@ const (
 )
 
 const (
-	lowDiskReason   = "it lags, and has stopped because the disk is nearly full; drop it, or add space"
-	failedReason    = "its state was discarded when the disk was nearly full"
-	lagReason       = "it lags behind its inputs, because a join makes many pairs from each row; check its condition"
-	guestJoinReason = "it lags behind its inputs, because a WASM function is slow for the pairs of a join"
-	expanderReason  = "it lags behind its input, because a series or UNNEST makes many rows from each row"
+	lowDiskReason     = "it lags, and has stopped because the disk is nearly full; drop it, or add space"
+	failedReason      = "its state was discarded when the disk was nearly full"
+	lagReason         = "it lags behind its inputs, because a join makes many pairs from each row; check its condition"
+	slowJoinReason    = "it lags behind its inputs, because a function is slow for the pairs of a join"
+	rankerReason      = "it lags behind its input, because a row changes the ranks or window functions of many others"
+	orderedJoinReason = "it lags behind its inputs, because a row changes the matches of many others"
+	expanderReason    = "it lags behind its input, because a series or UNNEST makes many rows from each row"
 )
 
 // lagState decides when a unit lags, and how much it must do in an epoch.
@@ -69,7 +71,8 @@ type lagState struct {
 	// applying is set while the unit's input is such a batch.
 	applying bool
 
-	buffer bufferLag
+	buffer   bufferLag
+	revision revisionLag
 }
 
 func (g *lagState) beginEpoch(now vtime.Mono) {
@@ -110,21 +113,42 @@ func (u *unit) lags(now vtime.Logical) bool {
 	if g.active || !config.Spec.Commutes {
 		return config.Spec.Commutes
 	}
-	limits := u.op.lagLimits()
-	if u.group.drainedRound == 0 {
-		limits.PerEpoch /= firstEpochDivisor
-	}
-	slowFunction := slowReader || g.delay > limits.RunnerDelay
-	overworked := slowFunction || u.epoch != nil && g.work > limits.PerEpoch+limits.PerRow*u.group.rows
+	slowFunction := slowReader || g.delay > u.op.lagLimits().RunnerDelay
+	overworked := slowFunction || u.epoch != nil && u.exceedsWorkLimit()
 	if overworked && (config.MayLag == nil || !config.MayLag()) {
 		overworked, g.work = false, 0
 	}
 	overworked = overworked || u.runner.detached != nil
 	if overworked || config.LagsForever || u.state.Count(tableQueued) > 0 { // the last after a restart
 		g.active, g.since, g.drained, g.batchRows = true, now.NS(), false, 1
+		g.revision = revisionLag{work: g.work}
 		u.group.changed = true
 	}
 	return g.active
+}
+
+// countWork adds the work of a finished step to that of the epoch.
+func (u *unit) countWork(s *Step) {
+	if u.spec.Revises {
+		for i := range s.Results {
+			s.Work += int64(s.Results[i].Rows)
+		}
+		u.lag.revision.work += s.Work
+	}
+	u.lag.work += s.Work
+}
+
+// exceedsWorkLimit reports whether a current unit has done too much in the open epoch.
+func (u *unit) exceedsWorkLimit() bool {
+	limits := u.op.lagLimits()
+	excess := u.lag.work - limits.PerRow*u.group.rows
+	if u.op.config.Spec.Revises && excess > limits.PerEpoch/revisionDivisor {
+		return excess > limits.PerEpoch || !u.awaitsPublication()
+	}
+	if u.group.drainedRound == 0 {
+		return excess > limits.PerEpoch/firstEpochDivisor
+	}
+	return excess > limits.PerEpoch
 }
 
 // workBehind is work for a unit that lags.
@@ -153,7 +177,11 @@ func (u *unit) workBehind(l *lanes.Lane, now vtime.Logical) (more bool) {
 		u.group.exhausted = true
 		return !held && u.sendPortion(l, now)
 	}
-	owed := draining && !held && g.owesWork(u.op.lagLimits())
+	owesWork, advance := g.owesWork, u.applyQueued
+	if u.op.config.Spec.Revises {
+		owesWork, advance = g.owesRevision, u.continueCycle
+	}
+	owed := draining && !held && owesWork(u.op.lagLimits())
 	u.group.exhausted = !owed
 	if held || !owed && l.Now().Before(u.backgroundAt) {
 		return false
@@ -163,7 +191,7 @@ func (u *unit) workBehind(l *lanes.Lane, now vtime.Logical) (more bool) {
 		return false
 	}
 	began := osclock.Mono()
-	if !u.fireTimers(l, now) && !u.applyQueued(l, now) {
+	if !u.fireTimers(l, now) && !advance(l, now) {
 		u.endLag()
 		return true
 	}
@@ -177,6 +205,9 @@ func (u *unit) workBehind(l *lanes.Lane, now vtime.Logical) (more bool) {
 func (u *unit) endLag() {
 	u.lag.active, u.lag.diskLow, u.lag.work, u.lag.delay = false, false, 0, 0
 	u.group.changed, u.group.exhausted = true, false
+	if u.epoch != nil {
+		u.lag.revision.caughtUpIn = u.epoch.Epoch
+	}
 }
 
 // queueLagReason explains why a unit with Spec.Commutes lags.
@@ -188,8 +219,12 @@ func (u *unit) queueLagReason() string {
 		return bufferLagReason
 	case u.op.built.Ref.Kind == ident.KindExpander:
 		return expanderReason
-	case u.op.built.CallsGuests:
-		return guestJoinReason
+	case u.op.built.Ref.Kind == ident.KindRanker:
+		return rankerReason
+	case config.Spec.Revises:
+		return orderedJoinReason
+	case u.op.built.SlowCalls:
+		return slowJoinReason
 	}
 	return lagReason
 }
@@ -210,6 +245,7 @@ func (o *Operator) OutOfSpace() bool {
 func (u *unit) queueInput(l *lanes.Lane, now vtime.Logical) {
 	for u.input.In != nil && !u.broken {
 		u.apply(l, now, func(s *Step, in *Input) {
+			s.queuesInput = true
 			if !u.op.config.LagsForever {
 				u.queue.add(s, u.op.built, in)
 			}

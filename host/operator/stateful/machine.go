@@ -73,8 +73,11 @@ type Spec struct {
 	// Config.Unwritten.
 	DefersWrites bool
 	// Commutes means that the summed results depend only on the summed weights of the input, so that the
-	// operator can lag. Its inputs of one side must have one schema, and its only timers are ResumeTimers.
+	// operator can lag. Its inputs of one side must have one schema, and its timers may only continue its work.
 	Commutes bool
+	// Revises, with Commutes, means that a row can change the results of many stored rows. The machine may defer
+	// that as a Differ, or with Step.Again. Each of its results counts as Step.Work.
+	Revises bool
 	// Buffers, with Commutes, makes the operator lag when its reader is slow to apply the results.
 	Buffers bool
 	// IgnoresOrigins means that Input.Origins may be nil.
@@ -163,7 +166,8 @@ type Step struct {
 	// Final reports that timers fire early because no more input will come. If the machine then raises
 	// Watermark, the next run starts with that.
 	Final bool
-	// Loaded reports that a wait for Spec.Awaits has ended since the operator was started.
+	// Loaded reports that a wait for Spec.Awaits has ended since the operator was started, and that the
+	// input does not lag.
 	Loaded bool
 	// Epoch is the state of the operator's epoch group, or nil if it is in none. Its phase is known.
 	Epoch *epoch.State
@@ -178,7 +182,8 @@ type Step struct {
 	Late, Partial, Duplicates uint64
 	// Held is added to by the machine: the change in the number of input rows that its state stands for.
 	Held int64
-	// Work is added to under Spec.Commutes: the pairs of rows that the machine has compared or emitted.
+	// Work is added to under Spec.Commutes: the pairs of rows that the machine has compared or emitted, or
+	// other work that takes as long.
 	Work int64
 	// Err is set by the machine if a stored value is malformed. Nothing is committed then.
 	Err error
@@ -228,6 +233,8 @@ type Step struct {
 	oversizedSketch bool
 	// oversizedRows is set by AdmitRows, and yielded by Yield.
 	oversizedRows, yielded bool
+	// short makes the step full after one result. queuesInput makes it full at once, so Finish does no deferred work.
+	short, queuesInput bool
 	// routeGrowth is that of the Operator, and routedBytes what the routes make of the results that were cut.
 	routeGrowth, routedBytes int64
 }
@@ -241,6 +248,9 @@ type Assigned struct {
 // Full reports whether the step has so many results that the machine should yield, so that the outbox
 // can apply backpressure.
 func (s *Step) Full() bool {
+	if s.queuesInput || s.short && len(s.Results) > 0 {
+		return true
+	}
 	return len(s.Results) >= resultsPerStep || s.routedBytes >= routedStepBytes
 }
 

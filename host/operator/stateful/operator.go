@@ -12,6 +12,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/clock/fifo"
 	"github.com/nervix-go/nervix/host/clock/osclock"
+	"github.com/nervix-go/nervix/host/flow/epoch"
 	"github.com/nervix-go/nervix/host/flow/lanes"
 	"github.com/nervix-go/nervix/host/flow/origin"
 	"github.com/nervix-go/nervix/host/kernel/batch"
@@ -47,6 +48,10 @@ type Config struct {
 	// called on a lane, and often only for a Runner. Zero LagLimits stand for DefaultLagLimits.
 	MayLag    func() bool
 	LagLimits LagLimits
+	// Published, if set, returns the newest published epoch of the views downstream.
+	Published func(*epoch.State) epoch.Number
+	// LookupLags, if set, reports whether the table of a lookup lags. Its rows then belong to no epoch.
+	LookupLags func() bool
 	// DiskLow, if set, reports that a unit that lags must not add to its views.
 	DiskLow func() bool
 	// LagsForever makes an operator with Spec.Commutes drop its input; see ast.ViewChanges.Discarded.

@@ -110,7 +110,7 @@ func (u *unit) publish(more bool) (changed bool) {
 		}
 		o.writer.Raise(floor)
 	}
-	return s.extension.Loading != old.extension.Loading ||
+	return s.extension.Loading != old.extension.Loading || s.queueing != old.queueing ||
 		s.oldest != old.oldest || s.nextEvent != old.nextEvent || u.progress.Final && s.done() != old.done()
 }
 
@@ -121,7 +121,7 @@ func (u *unit) inspect(s *status) {
 	for t := range u.tables {
 		s.keys += u.state.Count(t)
 	}
-	s.differing = u.hasChanges()
+	s.differing = u.hasChanges() && !u.lag.active // no drain or pause waits for the changes of a lag
 	s.deferring = s.differing && u.defersChanges(s.spilled)
 	if !s.deferring || !u.read().deferring {
 		u.group.deferredAt = u.lane.Now()
@@ -273,7 +273,8 @@ func (o output) Progress(now int64, idle origin.Idleness) origin.Progress {
 		p.Known = p.Time != origin.NoTime
 	}
 	s := o.sum()
-	if !s.started || s.extension.Loading { // stored rows can have any event time
+	lags := s.queueing && o.spec.Load().Commutes
+	if !s.started || s.extension.Loading || lags { // stored and queued rows can have any event time
 		return origin.Progress{HeldBy: o.name()}
 	}
 	p.Final = p.Final && s.done()

@@ -39,8 +39,9 @@ func (u *unit) run(l *lanes.Lane, now vtime.Logical, f func(*Step)) {
 		Number: s.Number + 1, Results: s.Results[:0], Rejections: s.Rejections[:0],
 		Upstream: u.op.config.Upstream, Latest: u.meta.latest, awaited: s.awaited,
 		Postponed: s.Postponed[:0], tables: u.state, routeGrowth: u.op.routeGrowth.Load(),
-		changes: u.changes, inView: ast.IsGenerated(u.op.Plan.Definition), Loaded: u.wait.loaded,
-		Epoch: u.epoch, yielded: u.lag.active && u.spec.Commutes,
+		changes: u.changes, inView: ast.IsGenerated(u.op.Plan.Definition), Loaded: u.wait.loaded && !u.wait.lagging,
+		Epoch: u.epoch, yielded: u.lag.active && u.spec.Commutes && !u.spec.Revises,
+		short: u.spec.Revises && u.revisesInShortSteps(),
 	}
 	s.Upgrading = u.op.config.Upgrading != nil && u.op.config.Upgrading()
 	s.Temporary = u.op.config.Unwritten != nil
@@ -54,7 +55,7 @@ func (u *unit) run(l *lanes.Lane, now vtime.Logical, f func(*Step)) {
 	u.bench.End()
 	u.failIfInterrupted()
 	u.meta.held += s.Held
-	u.lag.work += s.Work
+	u.countWork(s)
 	u.counters.add(counters{s.Late, s.Partial, s.Duplicates})
 	u.gathering.stepped = true
 	if s.Discarded > 0 {

@@ -6,15 +6,16 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/nervix-go/nervix/host/expr"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/sql/plan"
 )
 
-// bufferForGuests returns s, unless commits could wait for a WASM function in the step that computes some
+// bufferSlowCalls returns s, unless commits could wait for a slow function in the step that computes some
 // fields of it. The rows then first pass a buffer: an expander without clauses, which queues them while its
 // reader is slow. The result has only what that step reads.
-func (g *generator) bufferForGuests(s *stream, fields []plan.Field) *stream {
+func (g *generator) bufferSlowCalls(s *stream, fields []plan.Field) *stream {
 	if !s.weighted || !g.mayReadWrites {
 		return s
 	}
@@ -27,7 +28,7 @@ func (g *generator) bufferForGuests(s *stream, fields []plan.Field) *stream {
 	for _, f := range fields {
 		computed = append(computed, g.resolve(s, f.Value))
 	}
-	if !slices.ContainsFunc(computed, func(e *plan.Expr) bool { return e.Contains(g.scalar.CallsGuest) }) {
+	if !slices.ContainsFunc(computed, g.mayBeSlow) {
 		return s
 	}
 
@@ -59,6 +60,12 @@ func (g *generator) bufferForGuests(s *stream, fields []plan.Field) *stream {
 	def.Routes[0].Flush.Omitted = ast.KindOf(ident.KindExpander).Routes.Flushes()
 	g.processor(g.privateName(), ident.KindExpander, def)
 	return &out
+}
+
+// mayBeSlow reports whether a resolved expression calls a WASM function or a costly built-in one.
+func (g *generator) mayBeSlow(e *plan.Expr) bool {
+	g.checkSize(e)
+	return e.Contains(g.scalar.CallsGuest) || expr.IsCostly(g.scalar.NSPL(e, readInput))
 }
 
 // copyFields adds the fields that some resolved expressions read. They keep their names, so the expressions

@@ -35,7 +35,7 @@ func (g *generator) sendTo(relay, schema ident.Name, s *stream, fields []plan.Fi
 		g.projectStage(relay, s, fields)
 		return s.successor(relay)
 	}
-	s = g.bufferForGuests(s, fields)
+	s = g.bufferSlowCalls(s, fields)
 	name := g.privateName()
 	var set []ast.Assignment
 	for _, f := range fields {

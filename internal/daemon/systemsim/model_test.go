@@ -81,7 +81,9 @@ type query struct {
 	viaGuest bool
 	// viaScalar multiplies by the factor in a WASM function.
 	viaScalar bool
-	factor    int
+	// stage may be nil.
+	stage  *stage
+	factor int
 }
 
 // query returns the newest query of a view.
@@ -130,41 +132,44 @@ func (q query) sql() string {
 		product = fmt.Sprintf("udf::scale(amount, %d)", q.factor)
 	}
 	return fmt.Sprintf("SELECT %s, sum(%s)::BIGINT AS amount, count(*) AS n FROM %s GROUP BY %s",
-		key, product, from, groupBy)
+		key, product, q.stage.wrap(from), groupBy)
 }
 
 // evaluate returns the sorted result for the rows of each input.
 func (q query) evaluate(inputs [][]row) []row {
 	result := map[row]row{}
-	add := func(k, amount int) {
-		key := row{K: k}
+	for _, r := range q.stage.apply(q.combine(inputs)) {
+		key := row{K: r.K}
 		if q.bySide {
-			key.Side = 1 + amount%2
+			key.Side = 1 + r.Amount%2
 		}
 		sum := cmp.Or(result[key], key)
-		sum.Amount += q.factor * amount
+		sum.Amount += q.factor * r.Amount
 		sum.N++
 		result[key] = sum
 	}
+	return sortedValues(result)
+}
+
+// combine joins or concatenates the rows of the inputs.
+func (q query) combine(inputs [][]row) (rows []row) {
 	if q.join {
 		for _, a := range inputs[0] {
 			for _, b := range inputs[1] {
 				if a.K == b.K {
-					add(a.K, a.Amount+b.Amount)
+					rows = append(rows, row{K: a.K, Amount: a.Amount + b.Amount})
 				}
 			}
 		}
-		return sortedValues(result)
+		return rows
 	}
-	for _, r := range slices.Concat(inputs...) {
-		add(r.K, r.Amount)
-	}
+	rows = slices.Concat(inputs...)
 	if q.constants {
 		for i := range 3 {
-			add(1, 7+i)
+			rows = append(rows, row{K: 1, Amount: 7 + i})
 		}
 	}
-	return sortedValues(result)
+	return rows
 }
 
 // model is what the clients have asked for. It knows nothing of the nodes.

@@ -55,12 +55,13 @@ func TestMain(m *testing.M) {
 type simulation struct {
 	*clustertest.Cluster
 	*clustertest.Trace
-	t          *testing.T
-	dir        string
-	identity   ident.Reference
-	lanes      int
-	lagLimits  stateful.LagLimits
-	spillBytes int
+	t           *testing.T
+	dir         string
+	identity    ident.Reference
+	lanes       int
+	lagLimits   stateful.LagLimits
+	spillBytes  int
+	drawsStages bool
 	// rng draws all that the seed fixes. The number of draws must not depend on what the nodes do.
 	rng   *rand.Rand
 	names int // counts generated names
@@ -142,6 +143,10 @@ func newSimulation(t *testing.T, dir string, nodes int, seed uint64) *simulation
 	if seed%2 == 1 { // every join that finds a few pairs falls behind
 		s.lagLimits.PerEpoch = 1
 	}
+	if seed%6 == 3 { // rankings still do, and some epochs wait until they have caught up
+		s.lagLimits.PerEpoch = 48
+	}
+	s.drawsStages = seed%4 < 2
 	if seed%3 == 2 { // every transaction with several rows is staged, with one row in each part
 		s.spillBytes = 200
 	}

@@ -115,6 +115,10 @@ func (s *simulation) drawQuery() query {
 		q.inputs, q.join = append(q.inputs, s.orders), true
 	case 2:
 		q.constants = true
+	case 3, 4:
+		if s.drawsStages {
+			q.stage = pick(s.rng, stages)
+		}
 	}
 	return q
 }

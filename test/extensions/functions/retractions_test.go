@@ -102,7 +102,7 @@ START;
 INSERT INTO t VALUES (0, 1);
 INSERT INTO t SELECT i, -2 FROM range(1, 20000) r(i);
 INSERT INTO t VALUES (-1, 2);`)
-	nodes.Contains(t, s.Do("SELECT status, detail FROM nervix.relations").Text, "lagging", "a WASM function is slow")
+	nodes.Contains(t, s.Do("SELECT status, detail FROM nervix.relations").Text, "lagging", "a function is slow")
 	s.Do("DELETE FROM t WHERE x < 0")
 	nodes.Contains(t, s.Do("SELECT n FROM doubled").Text, `{"n":6}`)
 	nodes.Equal(t, strings.Contains(s.Do("DESCRIBE VIEW doubled").Text, "\nincomplete: "), false)
@@ -119,7 +119,7 @@ START;
 INSERT INTO u VALUES (1, 1);
 INSERT INTO t SELECT i, 1, -2 FROM range(1, 20000) r(i);
 INSERT INTO t VALUES (0, 1, 1), (-1, 1, 2), (-2, 2, 2);`)
-	nodes.Contains(t, s.Do("SELECT status, detail FROM nervix.relations").Text, "lagging", "a WASM function is slow")
+	nodes.Contains(t, s.Do("SELECT status, detail FROM nervix.relations").Text, "lagging", "a function is slow")
 	s.Do("DELETE FROM t WHERE x < 0")
 	nodes.Contains(t, s.Do("SELECT * FROM joined").Text, `{"n":-3,"matches":1}`)
 	nodes.Equal(t, strings.Contains(s.Do("DESCRIBE VIEW joined").Text, "\nincomplete: "), false)

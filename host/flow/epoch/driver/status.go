@@ -65,6 +65,24 @@ func (s *Shard) Status(table ident.Name) (status epoch.Status, ok bool) {
 	return status, true
 }
 
+// Lagging reports whether the last epoch has omitted one of some operators because of work in progress. Faults
+// and unfinished transactions do not count.
+func (s *Shard) Lagging(operators []ident.Name) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, name := range operators {
+		g := s.byOperator[name]
+		if g == nil {
+			continue
+		}
+		cause := g.update.Loading[name]
+		if cause.LaggingSince != 0 && !cause.Blocked && !cause.KeepsEpoch {
+			return true
+		}
+	}
+	return false
+}
+
 func readable(v epoch.View) bool { return v.Published != 0 && !v.Loading }
 
 // delayOf returns why a table does not get its next epoch.

@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package engine
+
+import (
+	"github.com/nervix-go/nervix/host/engine/outline"
+	"github.com/nervix-go/nervix/host/flow/epoch"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model"
+)
+
+// mayLag reports whether the operator may fall behind, so that the writers of its epoch group need not wait for it.
+func (i *instance) mayLag() bool {
+	e := i.x.engine
+	return i.delaysCommits.Load() && !e.config.Transient && !e.upgrading.Load()
+}
+
+// publishedDownstream implements stateful.Config.Published.
+func (i *instance) publishedDownstream(state *epoch.State) (newest epoch.Number) {
+	whole := i.x.current().whole
+	plan := whole.ByRef[i.ref]
+	if plan == nil {
+		return 0
+	}
+	untilTable := func(n *model.Node) []ident.Name {
+		if n.Ref.Kind == ident.KindResultTable {
+			return nil
+		}
+		return whole.Outputs[n]
+	}
+	for _, n := range outline.Reachable([]*model.Node{plan}, whole.Readers, untilTable) {
+		if n.Ref.Kind == ident.KindResultTable {
+			newest = max(newest, state.View(n.Ref.Name).Published)
+		}
+	}
+	return newest
+}
+
+// lookupLags implements stateful.Config.LookupLags.
+func (i *instance) lookupLags() bool {
+	operators := i.lookupInputs.Load()
+	return operators != nil && i.x.epochs.Lagging(*operators)
+}
+
+func isLookup(plan *model.Node) bool {
+	return plan.Ref.Kind == ident.KindJoiner && model.PlanOf[model.Joiner](plan).Current
+}
+
+// lookupInputs returns the nearest operators above the table of a lookup that the epochs of writers drain.
+func (g *grouping) lookupInputs(lookup *model.Node) (names []ident.Name) {
+	isMember := func(n *model.Node) bool { return g.has(n) && holdsRows(n) }
+	untilMember := func(n *model.Node) []ident.Name {
+		if isMember(n) {
+			return nil
+		}
+		return outline.InputsOf(n)
+	}
+	for _, input := range lookup.Inputs {
+		if input.Side != model.Right {
+			continue
+		}
+		for _, n := range outline.Reachable(g.whole.Writers[input.Relay.Ref.Name], g.whole.Writers, untilMember) {
+			if isMember(n) && g.sharesWriteLog(n) {
+				names = append(names, n.Ref.Name)
+			}
+		}
+	}
+	return names
+}
+
+// lookupShards returns the shards of the lookups that read the group of the writers from outside.
+func (g *grouping) lookupShards() (shards []ident.Shard) {
+	for _, plan := range g.whole.Plans {
+		if isLookup(plan) && !g.sharesWriteLog(plan) && len(g.lookupInputs(plan)) > 0 {
+			for _, task := range outline.TasksOf(plan) {
+				shards = append(shards, g.domain.ShardOfTask(task))
+			}
+		}
+	}
+	return shards
+}

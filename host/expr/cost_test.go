@@ -1,0 +1,28 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package expr_test
+
+import (
+	"testing"
+
+	"github.com/nervix-go/nervix/host/expr"
+)
+
+func TestIsCostly(t *testing.T) {
+	for source, want := range map[string]bool{
+		"lower(input.s)":                        false,
+		"lpad(input.s, 10, '0')":                false,
+		"repeat(input.s, 100000)":               true,
+		"length(repeat(input.s, input.n)) > 1":  true,
+		"1 + sql_levenshtein(input.s, input.t)": true,
+		"sql_range(0, 10, 1, true)":             false,
+		"sql_range(0, input.n, 1, true)":        true,
+
+		"sql_list_filter(input.a, sql_lambda(sql_parameter(1), sql_parameter(1) > input.n))":                   false,
+		"sql_list_filter(input.a, sql_lambda(sql_parameter(1), sql_list_contains(input.b, sql_parameter(1))))": true,
+	} {
+		if got := expr.IsCostly(mustParse(t, source)); got != want {
+			t.Errorf("IsCostly(%s) = %t, want %t", source, got, want)
+		}
+	}
+}

@@ -1,0 +1,100 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package changes
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/nervix-go/nervix/internal/soak"
+	"github.com/nervix-go/nervix/test/kit/nodes"
+)
+
+const relationStatus = "(SELECT status, detail FROM nervix.relations)"
+
+// Each view has minutes of work, so it still lags when the test looks.
+func TestCostlyViewsLag(t *testing.T) {
+	t.Parallel()
+	f := start(t)
+	f.Do("CREATE TABLE texts (id BIGINT PRIMARY KEY, s TEXT)")
+	for _, c := range []struct{ query, cause string }{
+		{"SELECT id, levenshtein(repeat(s, 60), repeat(reverse(s), 60)) AS n FROM texts", "a function is slow"},
+		{"SELECT a.id FROM texts a JOIN texts b ON levenshtein(a.s, b.s) < 2", "slow for the pairs"},
+	} {
+		f.Script("CREATE VIEW costly AS "+c.query, "SELECT * FROM costly",
+			"INSERT INTO texts SELECT i, md5(i::TEXT) FROM range(5000) r(i)")
+		nodes.Contains(t, f.view(relationStatus), "lagging", c.cause)
+		f.Script("DROP VIEW costly", "DELETE FROM texts")
+	}
+}
+
+// Every commit changes all results. The view must miss some commits, and still advance while they continue.
+func TestRevisingViewsLagAndAdvance(t *testing.T) {
+	soak.Only(t, "revises 30,000 results several times")
+	const all = "(SELECT id FROM big UNION ALL SELECT id FROM small)"
+	for name, query := range map[string]string{
+		"window": "SELECT id, rank() OVER (ORDER BY id) - 1 AS n FROM " + all,
+		"top":    "SELECT id, r - 1 AS n FROM (SELECT id, rank() OVER (ORDER BY id) AS r FROM " + all + ") WHERE r < 90000",
+		"asof":   "SELECT a.id, coalesce(b.id + 1000000, 0) AS n FROM big a ASOF LEFT JOIN small b ON a.id >= b.id",
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := start(t)
+			f.Script("CREATE TABLE big (id BIGINT PRIMARY KEY)", "CREATE TABLE small (id BIGINT PRIMARY KEY)",
+				"INSERT INTO big SELECT i FROM range(30000) r(i)", "CREATE VIEW revised AS "+query)
+			const commitsSeen = "(SELECT n FROM revised WHERE id = 0)"
+			nodes.Equal(t, f.view(commitsSeen), "n=0")
+
+			f.Do("SET consistency = stale")
+			commits, staleResults := 0, map[string]bool{}
+			for len(staleResults) < 2 && commits < 5000 {
+				commits++
+				f.Do(fmt.Sprintf("INSERT INTO small VALUES (%d - 1000000)", commits))
+				if seen := f.view(commitsSeen); seen != fmt.Sprint("n=", commits) {
+					staleResults[seen] = true
+				}
+			}
+			nodes.Equal(t, len(staleResults), 2)
+			f.Do("SET consistency = DEFAULT")
+			nodes.Equal(t, f.view(commitsSeen), fmt.Sprint("n=", commits))
+		})
+	}
+}
+
+// The lookups are inside and outside the epoch group. Their rows must meet no sum that the lag has left unfinished,
+// and must not be late for the window.
+func TestLookupsWaitForALaggingView(t *testing.T) {
+	t.Parallel()
+	f := start(t)
+	visit := func(minute int) { f.Append("visits", fmt.Sprintf(`{"k":0,"ts":"2020-01-01T00:%02d:00Z"}`, minute)) }
+	visit(0)
+	const lookup = "SELECT v.ts, p.n FROM visits v JOIN pairs FOR SYSTEM_TIME AS OF now() p ON p.k = v.k"
+	f.Script(
+		"CREATE TABLE ids (id BIGINT PRIMARY KEY, s TEXT)",
+		"INSERT INTO ids VALUES (0, 'a')",
+		"CREATE VIEW pairs AS SELECT a.id % 1 AS k, count(*) AS n FROM ids a JOIN ids b ON levenshtein(a.s, b.s) < 2 GROUP BY 1",
+		"BEGIN",
+		"CREATE TABLE visits (k BIGINT, ts TIMESTAMP NOT NULL, WATERMARK FOR ts AS ts) FROM FILE 'visits' FOLLOW DECODE JSON",
+		"CREATE VIEW outside AS "+lookup,
+		"CREATE EMITTER copier FROM outside TO FILE 'outside' ENCODE JSON",
+		"CREATE VIEW inside AS "+lookup,
+		`CREATE MATERIALIZED VIEW minutes AS SELECT window_start, sum(n) AS n
+			FROM TABLE(TUMBLE(TABLE inside, DESCRIPTOR(ts), INTERVAL '1' MINUTE)) GROUP BY window_start, window_end`,
+		"COMMIT",
+	)
+	f.AwaitRows("outside", 1)
+	f.Do("SELECT * FROM minutes")
+
+	f.Do("INSERT INTO ids SELECT i, md5(i::TEXT) FROM range(1, 5000) r(i)")
+	nodes.Contains(t, f.view(relationStatus), "lagging")
+	visit(1)
+	visit(5)
+	f.awaitEqual(func() []string {
+		return []string{"records=3", f.view("(SELECT records FROM nervix.sources WHERE name = 'visits')")}
+	})
+	f.Do("INSERT INTO ids VALUES (9999, 'b')")
+	nodes.Equal(t, len(f.Rows("outside")), 1)
+
+	f.Do("DELETE FROM ids WHERE id > 2")
+	f.awaitEqual(func() []string { return []string{"n=1, n=3", f.view("(SELECT n FROM minutes)")} })
+	f.AwaitRows("outside", 3)
+}
