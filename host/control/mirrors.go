@@ -3,6 +3,7 @@
 package control
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/control/planner"
+	"github.com/nervix-go/nervix/host/control/verifier"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/loss"
@@ -226,13 +228,15 @@ func (ld *Leader) planRefresh(h call, commit refreshCommitter) (done bool, errs 
 		return false, nil
 	}
 	plan, errs := ld.preflight.Change(d, h.user, h.stmt)
-	if stmt := h.stmt.(*ast.RefreshMirror); len(errs) == 0 && ld.findOccupiedColumns(stmt, plan) {
-		plan, errs = ld.preflight.Change(d, h.user, stmt)
+	var inspection *verifier.Inspection
+	if len(errs) == 0 && ld.verifier != nil {
+		inspection = ld.verifier.BeginInspection()
+		plan, errs = ld.postponeOverwrites(inspection, h, d, plan)
 	}
 	if len(errs) > 0 || isNoOp(plan) {
 		return len(errs) == 0, errs
 	}
-	owned := ld.ownedTargets(plan)
+	owned := ld.ownedTargets(inspection, plan)
 	if !ld.lockForRefresh(h.domain) {
 		return false, nil
 	}
@@ -248,15 +252,49 @@ func (ld *Leader) planRefresh(h call, commit refreshCommitter) (done bool, errs 
 	return done, errs
 }
 
-// findOccupiedColumns adds to stmt.Occupied the columns whose values a plan would overwrite in their
-// target, and reports whether there are any.
-func (ld *Leader) findOccupiedColumns(stmt *ast.RefreshMirror, plan planner.Step) (found bool) {
+// postponeOverwrites returns a plan that leaves a table's change pending if it may overwrite values
+// in its target. It adds those tables to the Occupied of the statement.
+func (ld *Leader) postponeOverwrites(
+	inspection *verifier.Inspection, h call, d *registry.Domain, plan planner.Step,
+) (planner.Step, fault.Diagnostics) {
+	stmt := h.stmt.(*ast.RefreshMirror)
+	unread := ld.findOccupiedColumns(inspection, stmt, plan)
+	if len(stmt.Occupied) == 0 {
+		return plan, nil
+	}
+	plan, errs := ld.preflight.Change(d, h.user, stmt)
+	if len(errs) > 0 || len(unread) == 0 {
+		return plan, errs
+	}
+
+	// Only an Obstacle can say that a target was not read. It would postpone the changes of the other
+	// tables too, so those are applied first, and the next refresh records it.
+	for _, put := range plan.Change.Puts {
+		if put.Ref.Kind == ident.KindTable {
+			return plan, nil
+		}
+	}
+	explained := *stmt
+	explained.Obstacle = cmp.Or(stmt.Obstacle, "its copy cannot be read to check for values in the new columns; "+
+		"this is retried, and ALTER MIRROR with REFRESH skips the check")
+	explained.Occupied = maps.Clone(stmt.Occupied)
+	for _, table := range unread {
+		delete(explained.Occupied, table)
+	}
+	return ld.preflight.Change(d, h.user, &explained)
+}
+
+// findOccupiedColumns adds to stmt.Occupied the columns whose values a plan may overwrite in their
+// target. It returns the tables that it has added only because their target cannot be read.
+func (ld *Leader) findOccupiedColumns(
+	inspection *verifier.Inspection, stmt *ast.RefreshMirror, plan planner.Step,
+) (unread []ident.Name) {
 	for _, put := range plan.Change.Puts {
 		old, isTable := plan.Before.Catalog.Find(put.Ref).(*ast.CreateTable)
-		if !isTable || old.MemberOf == "" || ld.verifier == nil {
+		if !isTable || old.MemberOf == "" {
 			continue
 		}
-		column := ld.verifier.OccupiedColumn(ld.ctx, put.Ref, put.Definition.Head().Inferred)
+		column, err := inspection.OccupiedColumn(ld.ctx, put.Ref, put.Definition.Head().Inferred)
 		if column == "" {
 			continue
 		}
@@ -264,9 +302,11 @@ func (ld *Leader) findOccupiedColumns(stmt *ast.RefreshMirror, plan planner.Step
 			stmt.Occupied = map[ident.Name]string{}
 		}
 		stmt.Occupied[put.Ref.Name] = column
-		found = true
+		if err != nil {
+			unread = append(unread, put.Ref.Name)
+		}
 	}
-	return found
+	return unread
 }
 
 // A table that follows a renamed or retyped column is reset, and then sends no deletes for the rows
@@ -276,11 +316,10 @@ func (ld *Leader) findOccupiedColumns(stmt *ast.RefreshMirror, plan planner.Step
 
 // ownedTargets returns the tables that a refresh resets, and whose targets have only their rows.
 // Of a target that is replaced instead, the verifier remembers that until the swap.
-func (ld *Leader) ownedTargets(plan planner.Step) (owned []ident.Ref) {
-	if ld.verifier == nil {
+func (ld *Leader) ownedTargets(inspection *verifier.Inspection, plan planner.Step) (owned []ident.Ref) {
+	if inspection == nil {
 		return nil
 	}
-	inspection := ld.verifier.BeginInspection()
 	for _, put := range plan.Change.Puts {
 		old, isTable := plan.Before.Catalog.Find(put.Ref).(*ast.CreateTable)
 		isReset := isTable && astutil.CompiledOf(old).Generation != astutil.CompiledOf(put.Definition).Generation

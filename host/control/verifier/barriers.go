@@ -100,6 +100,7 @@ func (t *table) snapshotState(status sourceStatus) string {
 
 // awaitTarget waits until the target has taken or rejected all changes up to an epoch.
 func (t *table) awaitTarget(ctx context.Context, last epoch.Number) error {
+	var published uint64
 	return t.await(ctx, func() (bool, error) {
 		// An emitter also acknowledges the rows that it queues, so its queue is checked second.
 		delivered, err := t.Engine.Delivered(ctx, t.domain, t.relation.Table.Ref, last)
@@ -114,6 +115,9 @@ func (t *table) awaitTarget(ctx context.Context, last epoch.Number) error {
 			return true, nil
 		case status.TransientError != "":
 			return false, errors.New(status.TransientError)
+		case status.Published != published:
+			published = status.Published
+			t.state.progress.Add(1)
 		}
 		return false, nil
 	})

@@ -28,58 +28,6 @@ func retry(ctx context.Context, timeout time.Duration, f func() error) error {
 	return err
 }
 
-// An Inspection reads the targets of the tables that one refresh resets. All tables of the refresh wait for it,
-// so the targets that fail share one ownershipTimeout. It is not safe for concurrent use.
-type Inspection struct {
-	*Verifier
-	deadline osclock.Deadline
-	// unresponsive reports that a probe has timed out. The tables of a mirror share one server, so
-	// the remaining ones are skipped.
-	unresponsive bool
-}
-
-// BeginInspection starts the timeout of an Inspection.
-func (v *Verifier) BeginInspection() *Inspection {
-	return &Inspection{Verifier: v, deadline: osclock.After(ownershipTimeout)}
-}
-
-// inspect is withTable, but gives up if the target fails after the deadline. f must keep its own result, since
-// any error only means that nothing is known.
-func (v *Inspection) inspect(ctx context.Context, ref ident.Ref, f func(context.Context, *table) error) {
-	if v.unresponsive {
-		return
-	}
-	work := func(ctx context.Context) error {
-		err := v.withTable(ctx, ref, false, func(t *table) error { return f(ctx, t) })
-		return cmp.Or(err, context.Canceled) // this ends watch
-	}
-	watch := func(ctx context.Context) error {
-		for delay := v.deadline.Left(); osclock.Wait(ctx, delay) == nil; delay = ownershipTimeout {
-			if err := v.probeTarget(ctx, ref); err != nil {
-				return err
-			}
-		}
-		return nil
-	}
-	_ = runAll(ctx, work, watch)
-}
-
-// probeTarget fails if the emitter of a table has an error, or its target cannot be read.
-func (v *Inspection) probeTarget(ctx context.Context, ref ident.Ref) error {
-	t, err := v.resolve(ref)
-	if err != nil || t.emitter == nil {
-		return err
-	}
-	ctx, cancel := osclock.WithTimeout(ctx, columnsTimeout)
-	defer cancel()
-	if status, _ := t.sinkStatus(ctx); status.TransientError != "" {
-		return errors.New(status.TransientError)
-	}
-	_, err = t.readPage(ctx, sideTarget, nil, 0)
-	v.unresponsive = errors.Is(ctx.Err(), context.DeadlineExceeded)
-	return err
-}
-
 // OwnsTarget reports whether the target of a table is known to have no key that the table lacks.
 func (v *Inspection) OwnsTarget(ctx context.Context, ref ident.Ref) (owns bool) {
 	v.inspect(ctx, ref, func(ctx context.Context, t *table) error {

@@ -7,16 +7,11 @@ import (
 	"errors"
 	"slices"
 	"strings"
-	"time"
 
-	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/codec/rowsum"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/plugins/descriptor"
 )
-
-// columnsTimeout bounds how long a target that does not respond delays a refresh.
-const columnsTimeout = 10 * time.Second
 
 var errOccupied = errors.New("the column has a value")
 
@@ -26,19 +21,8 @@ var errOccupied = errors.New("the column has a value")
 // A user may prepare the target for a migration. So a column does not count if it is blank, or
 // if the target has renamed it just as the source has.
 //
-// A target that fails must not stop the stored table, so the previous result applies then.
-func (v *Verifier) OccupiedColumn(ctx context.Context, ref ident.Ref, next *descriptor.SourceTable) string {
-	state := v.stateOf(ref)
-	column, err := v.findOccupied(ctx, ref, next)
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	if err == nil {
-		state.occupied = column
-	}
-	return state.occupied
-}
-
-func (v *Verifier) findOccupied(ctx context.Context, ref ident.Ref, next *descriptor.SourceTable) (string, error) {
+// If the target cannot be read, it returns the error and a column that may have values.
+func (v *Inspection) OccupiedColumn(ctx context.Context, ref ident.Ref, next *descriptor.SourceTable) (string, error) {
 	t, err := v.resolve(ref)
 	if err != nil || t.emitter == nil || next.History.Replacement.Filling() {
 		return "", err
@@ -50,13 +34,13 @@ func (v *Verifier) findOccupied(ctx context.Context, ref ident.Ref, next *descri
 	if len(added) == 0 {
 		return "", nil
 	}
-	bounded, cancel := osclock.WithTimeout(ctx, columnsTimeout)
-	defer cancel()
-	page, err := t.readPage(bounded, sideTarget, nil, 0)
+	page, err := t.probe(ctx, 0, &v.catalogWait)
 	if err != nil {
-		return "", err
+		return added[0].Name, err
 	}
 
+	// Rows are read only for the columns that the target has already.
+	check := func(ctx context.Context) error { return v.probeRows(ctx, t) }
 	find := func(name string) int {
 		return slices.IndexFunc(page.Columns, func(c descriptor.ExistingColumn) bool { return strings.EqualFold(c.Name, name) })
 	}
@@ -66,7 +50,12 @@ func (v *Verifier) findOccupied(ctx context.Context, ref ident.Ref, next *descri
 		if at < 0 || renamed {
 			continue
 		}
-		occupied, err := t.hasValuesIn(ctx, c.Name, page.Columns[at].HasDefault)
+		var occupied bool
+		scan := func(ctx context.Context) (err error) {
+			occupied, err = t.hasValuesIn(ctx, c.Name, page.Columns[at].HasDefault)
+			return err
+		}
+		err := v.supervise(ctx, scan, check)
 		if occupied || err != nil {
 			return c.Name, err
 		}

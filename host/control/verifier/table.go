@@ -169,6 +169,8 @@ type collector func(from side, entries []byte) error
 
 // readAll reads the source or the target. It returns the LogPosition of the last page.
 func (t *table) readAll(ctx context.Context, from side, collect collector) (logPosition uint64, _ error) {
+	t.state.scans.Add(1)
+	defer t.state.scans.Add(-1)
 	var cursor []byte
 	limit := pageRows
 	for {
@@ -183,6 +185,7 @@ func (t *table) readAll(ctx context.Context, from side, collect collector) (logP
 		default:
 			err = collect(from, page.Entries)
 		}
+		t.state.progress.Add(1)
 		if err != nil || len(page.Cursor) == 0 {
 			return page.LogPosition, err
 		}
@@ -232,6 +235,7 @@ func (t *table) readStored(ctx context.Context, as side, collect collector) (*st
 			r.Close()
 			return nil, err
 		}
+		t.state.progress.Add(1)
 	}
 	return r, nil
 }

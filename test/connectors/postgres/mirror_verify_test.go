@@ -281,8 +281,9 @@ func TestFailingTargetsDoNotDelayAMigration(t *testing.T) {
 }
 
 // Waiting for each of these tables would take longer than the test waits.
-func TestHangingTargetDelaysAMigrationOnce(t *testing.T) {
-	soak.Only(t, "it waits for two timeouts")
+func TestStalledTargetDelaysAMigrationOnce(t *testing.T) {
+	soak.Only(t, "it waits for several timeouts")
+	t.Parallel()
 	const tables = 25
 	forEach := func(statement string) (script string) {
 		for i := range tables {
@@ -290,21 +291,59 @@ func TestHangingTargetDelaysAMigrationOnce(t *testing.T) {
 		}
 		return script
 	}
-	m := newMirrored(t, forEach("CREATE TABLE @ (id int PRIMARY KEY); INSERT INTO @ VALUES (1)"))
-	server := m.target.Another(t)
-	m.target = &database{Server: server, t: t, schema: "public", url: server.URL, psqlURL: server.URL}
-	m.Serve()
-	m.Apply(m.program(createMirror + "START;"))
-	awaitCopies := func() {
-		for i := range tables {
-			m.awaitCopy(fmt.Sprint("t", i), fmt.Sprint("TABLE t", i))
-		}
-	}
-	awaitCopies()
+	const retype, addColumn = "ALTER TABLE @ ALTER id TYPE text; INSERT INTO @ VALUES ('two')", "ALTER TABLE @ ADD n int DEFAULT 5"
+	for name, c := range map[string]struct{ lock, migration string }{
+		"hanging":            {"", retype},
+		"locked":             {"ACCESS EXCLUSIVE", retype},
+		"writes blocked":     {"SHARE", retype},
+		"hanging new column": {"", addColumn},
+		"locked new column":  {"ACCESS EXCLUSIVE", addColumn},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			m := newMirrored(t, forEach("CREATE TABLE @ (id int PRIMARY KEY); INSERT INTO @ VALUES (1)")+
+				"CREATE TABLE other (id int PRIMARY KEY)")
+			if c.lock == "" {
+				server := m.target.Another(t)
+				m.target = &database{Server: server, t: t, schema: "public", url: server.URL, psqlURL: server.URL}
+			}
+			s := m.Serve().DialDomain("d")
+			m.Apply(m.program(createMirror + "START;"))
+			awaitCopies := func() {
+				m.target.await("SELECT count(*) FROM pg_tables WHERE schemaname = current_schema() AND tablename ~ '^t[0-9]+$'",
+					fmt.Sprint(tables))
+				allRows := forEach("SELECT * FROM @ ORDER BY id::text")
+				m.target.await(allRows, m.source.query(allRows))
+			}
+			awaitCopies()
+			if c.migration == addColumn {
+				m.target.query(forEach("ALTER TABLE @ ADD n int") + "UPDATE t9 SET n = 7")
+			}
 
-	resume := server.Freeze(t) // only new connections hang, so the emitters report no error
-	m.source.query(forEach("ALTER TABLE @ ALTER id TYPE text; INSERT INTO @ VALUES ('two')"))
-	m.AwaitResponse("d", "SELECT * FROM shop_t0", "two")
-	resume()
-	awaitCopies()
+			var resume func()
+			if c.lock == "" {
+				resume = m.target.Freeze(t) // only new connections hang, so the emitters report no error
+			} else {
+				resume = m.target.hold(forEach("LOCK TABLE @ IN " + c.lock + " MODE"))
+			}
+			if c.lock == "SHARE" { // the inspection waits for these rows
+				m.source.query(forEach("INSERT INTO @ VALUES (4711)"))
+				m.AwaitResponse("d", "SELECT * FROM shop_t0", "4711")
+			}
+			m.source.query("BEGIN;" + forEach(c.migration) + strings.ReplaceAll(retype, "@", "other") + "; COMMIT")
+			m.AwaitResponse("d", "SELECT * FROM shop_other", "two")
+			if c.migration == addColumn {
+				s.AwaitDescribed("MIRROR shop", "its copy cannot be read")
+			}
+			resume()
+
+			if c.migration == addColumn { // the value that could not be read is still there
+				s.AwaitDescribed("MIRROR shop", "its copy has values")
+				m.target.want("TABLE t9", "1|7")
+				m.target.query("UPDATE t9 SET n = NULL")
+			}
+			awaitCopies()
+			m.awaitCopy("other", "TABLE other")
+		})
+	}
 }
