@@ -71,11 +71,30 @@ func (b *binder) bindAggregate(e *syntax.Expr, s *scope) *expr {
 	}
 	s = s.withoutProjection()
 	args := b.bindAll(e.Args, s)
+	isNumeric := b.postgres && len(args) == 1 && returnsNumeric(e.Name, args[0].typ)
 	f, result := b.resolveFunction(e, args)
 	a := aggregateCall{Expr: e, function: f, filter: b.bindConditions(e.Filter, s)}
 	a.order, a.inputs = b.bindOrder(e.OrderBy, args, s)
 	p.aggregates = append(p.aggregates, a)
-	return p.aggregateResults.column(len(p.aggregates)-1, result)
+	if isNumeric && result == float8Type { // both are held as a float64, and a cast would lose digits
+		result = numericType
+	}
+	column := p.aggregateResults.column(len(p.aggregates)-1, result)
+	if isNumeric {
+		return b.convert(column, numericType)
+	}
+	return column
+}
+
+// returnsNumeric reports whether an aggregate is a sum or average whose type in PostgreSQL is numeric.
+func returnsNumeric(name string, argument *pgType) bool {
+	switch argument.name {
+	case "int2", "int4":
+		return name == "avg"
+	case "int8", "numeric":
+		return name == "avg" || name == "sum"
+	}
+	return false
 }
 
 // accumulate appends the inputs for the current row.

@@ -24,6 +24,8 @@ const (
 // A binder resolves names and types, and turns the syntax tree into closures of one execution.
 type binder struct {
 	x *execution
+	// postgres is set in that dialect.
+	postgres bool
 	// parameters has unknownType for those that no context has typed yet.
 	parameters []*pgType
 	cursors    int

@@ -136,13 +136,22 @@ func addObjectFunctions(t functionTable) {
 		}
 		return o.function.resultType().sqlName
 	})
-	t.add("pg_size_pretty(int8) text", func(c *call) value {
-		size, units := float64(c.int(0)), []string{"bytes", "kB", "MB", "GB", "TB", "PB"}
-		for max(size, -size) >= 10*1024 && len(units) > 1 {
-			size, units = size/1024, units[1:]
+	t.add("pg_size_pretty(int8) text", func(c *call) value { return prettySize(c.int(0)) })
+	t.add("pg_size_pretty(numeric) text", func(c *call) value {
+		size := c.args[0].(float64)
+		if size != float64(int64(size)) {
+			failInexact()
 		}
-		return fmt.Sprintf("%.0f %s", size, units[0])
+		return prettySize(int64(size))
 	})
+}
+
+func prettySize(bytes int64) string {
+	size, units := float64(bytes), []string{"bytes", "kB", "MB", "GB", "TB", "PB"}
+	for max(size, -size) >= 10*1024 && len(units) > 1 {
+		size, units = size/1024, units[1:]
+	}
+	return fmt.Sprintf("%.0f %s", size, units[0])
 }
 
 // TypeName returns the SQL for a type of package pgtypes. modifier is -1 for none.

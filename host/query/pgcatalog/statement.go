@@ -72,7 +72,7 @@ func (s *Statement) parse() *syntax.Statement {
 }
 
 func (s *Statement) bind(x *execution, parsed *syntax.Statement) plan {
-	b := &binder{x: x, parameters: s.parameterTypes, expanded: map[*syntax.Expr]*expr{}}
+	b := &binder{x: x, postgres: s.postgres, parameters: s.parameterTypes, expanded: map[*syntax.Expr]*expr{}}
 	return b.bindQuery(parsed.Query, nil, nil)
 }
 

@@ -70,7 +70,7 @@ func sessionWith(tables int) Session {
 
 // run returns the rows in the text format, with "|" between the values.
 func run(ctx context.Context, session Session, text string, arguments ...string) (string, error) {
-	s, err := Prepare(text, nil, false)
+	s, err := Prepare(text, nil, session.Dialect.Postgres)
 	if err != nil {
 		return "", err
 	}
@@ -398,5 +398,14 @@ func BenchmarkColumnsOfThousandTables(b *testing.B) {
 	for b.Loop() {
 		_, err := run(b.Context(), session, columnsQuery)
 		require.NoError(b, err)
+	}
+}
+
+func TestSizeOfNumericSum(t *testing.T) {
+	session := sessionWith(0)
+	session.Dialect.Postgres = true
+	got, err := run(t.Context(), session, "SELECT pg_size_pretty(sum(n::int8)) FROM (VALUES (10240), (20480)) v(n)")
+	if err != nil || !strings.Contains(got, "30 kB") {
+		t.Errorf("got %q, %v; want 30 kB", got, err)
 	}
 }
