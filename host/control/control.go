@@ -184,6 +184,9 @@ func (c *core) State() *registry.State { return c.cfg.Log.State() }
 
 // selected returns the domain that a statement acts on, or the response that rejects the statement.
 func (c *core) selected(h call) (*registry.Domain, response, bool) {
+	if h.draft != nil {
+		return h.draft.Domain, response{}, true
+	}
 	if h.domain == "" {
 		return nil, reject(fault.StageResolve, fault.DomainUnselected, h.span, "no domain is selected"), false
 	}

@@ -23,7 +23,7 @@ func (fe *Frontend) read(ctx context.Context, req Request, p parse.Parsed) respo
 	if fe.cfg.Others != nil {
 		fe.cfg.Others.CatchUp(ctx)
 	}
-	h := call{user: req.User, domain: req.Domain, span: p.Span, stmt: p.Stmt}
+	h := call{user: req.User, domain: req.Domain, span: p.Span, stmt: p.Stmt, draft: req.Draft}
 	if a, denied := fe.denied(h); denied {
 		return a
 	}
@@ -73,6 +73,9 @@ func (fe *Frontend) inspectDomain(ctx context.Context, h call, text string) resp
 		return a
 	}
 	ask := func() response {
+		if h.draft != nil {
+			return inspected(h.draft.Inspect(h.stmt))
+		}
 		if fe.cfg.Others != nil {
 			return inspected(fe.cfg.Others.Inspect(ctx, h.domain, text))
 		}

@@ -36,6 +36,15 @@ type Request struct {
 	// Session is the tag of the session whose temporary objects the request may name, if any. The node that
 	// has the session checks that.
 	Session string `json:"-"`
+	// Draft, if set, makes a report show the uncommitted definitions of a session on this node.
+	Draft *Draft `json:"-"`
+}
+
+// A Draft has the definitions of a domain as a transaction sees them.
+type Draft struct {
+	Domain *registry.Domain
+	// Inspect replaces the Inspector of the domain's owner.
+	Inspect func(ast.Statement) (Inspection, error)
 }
 
 // Disposition is what is known about the effect of a request.
@@ -208,6 +217,7 @@ type call struct {
 	stmt        ast.Statement
 	transaction ident.Reference // the open transaction of the session
 	preview     Preview
+	draft       *Draft         // set only for a report
 	rest        []parse.Parsed // the request from this statement on
 	waiters     *atomic.Int32  // the clients that wait for the request
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/sql"
@@ -82,6 +83,28 @@ func (t *Draft) FollowStaged(d Domain, operations int) bool {
 	}
 	t.at.Stored, t.at.StoredBytes = d.Stored, d.StoredBytes
 	return true
+}
+
+// Uncommitted returns a copy of d.Stored with the definitions of d.Catalog, which is fit only for reports.
+// committed is the catalog of d.Stored.
+func (d Domain) Uncommitted(committed catalog.Catalog) *registry.Domain {
+	next := *d.Stored
+	for def := range committed.All() {
+		if d.Catalog.Find(committed.Ref(def)) == nil {
+			next.Definitions = next.Definitions.Without(registry.Key{Kind: def.DefKind(), Name: def.DefName()})
+		}
+	}
+	for def := range d.Catalog.All() {
+		ref := d.Catalog.Ref(def)
+		if committed.Find(ref) == def {
+			continue
+		}
+		put := storedPut(model.Put{Ref: ref, Definition: def, Dependencies: d.Catalog.Dependencies(def)}, 0)
+		next.Definitions = next.Definitions.With(put.Key, &registry.Definition{
+			Key: put.Key, Text: put.Text, Descriptor: put.Descriptor, Dependencies: put.Dependencies, StorageName: put.StorageName,
+		})
+	}
+	return &next
 }
 
 // MemoryGrowth returns the estimated bytes that the queued operations add to the definitions.

@@ -68,11 +68,32 @@ func (i *Inspector) Inspect(
 	if err != nil {
 		return control.Inspection{}, err
 	}
+	return i.inspectGraph(ctx, d, graph, stmt)
+}
+
+// Draft reports on the tables and views of a graph that is not committed, and so has no running operators.
+// status gives the status of each for a list.
+func Draft(
+	ctx context.Context, d *registry.Domain, graph *model.Graph, stmt ast.Statement, status func(ast.Definition) string,
+) (control.Inspection, error) {
+	if show, ok := stmt.(*ast.ShowRelations); ok {
+		return showRelations(graph, show, status), nil
+	}
+	stopped := *d
+	stopped.Status = registry.Stopped
+	return new(Inspector).inspectGraph(ctx, &stopped, graph, stmt)
+}
+
+func (i *Inspector) inspectGraph(
+	ctx context.Context, d *registry.Domain, graph *model.Graph, stmt ast.Statement,
+) (control.Inspection, error) {
 	switch stmt := stmt.(type) {
 	case *ast.ShowIngestors:
 		return i.showIngestors(ctx, d, graph, stmt.Format)
 	case *ast.ShowRelations:
-		return i.showRelations(ctx, d, graph, stmt)
+		l := i.newLister(d, graph)
+		status := func(def ast.Definition) string { return l.relation(ctx, def).Status }
+		return showRelations(graph, stmt, status), ctx.Err()
 	case *ast.DescribeColumns:
 		return describeColumns(graph.Catalog(), stmt)
 	case *ast.ExplainView:

@@ -24,17 +24,13 @@ import (
 )
 
 // showRelations answers SHOW TABLES and SHOW VIEWS.
-func (i *Inspector) showRelations(
-	ctx context.Context, d *registry.Domain, graph *model.Graph, stmt *ast.ShowRelations,
-) (control.Inspection, error) {
+func showRelations(graph *model.Graph, stmt *ast.ShowRelations, status func(ast.Definition) string) control.Inspection {
 	var list []describe.RelationEntry
-	l := i.newLister(d, graph)
 	for def := range graph.Catalog().OfKind(stmt.Kind) {
 		if ast.SessionOf(def.DefName()) != "" { // it is temporary or staged
 			continue
 		}
-		entry := describe.RelationEntry{Name: def.DefName(), Updating: isUpdating(def)}
-		entry.Status = l.relation(ctx, def).Status
+		entry := describe.RelationEntry{Name: def.DefName(), Updating: isUpdating(def), Status: status(def)}
 		switch def := def.(type) {
 		case *ast.CreateTable:
 			entry.Inputs = []string{describe.WritableSource}
@@ -51,7 +47,7 @@ func (i *Inspector) showRelations(
 		}
 		list = append(list, entry)
 	}
-	return Render(describe.Relations(stmt.Kind, list), stmt.Format), ctx.Err()
+	return Render(describe.Relations(stmt.Kind, list), stmt.Format)
 }
 
 func compiledOf(def ast.Definition) *ast.Compiled {

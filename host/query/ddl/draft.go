@@ -131,6 +131,9 @@ func (d *Draft) Graph() *model.Graph {
 	return d.graph
 }
 
+// Domain returns the definitions of a complete draft in their stored form, for reports.
+func (d *Draft) Domain() *registry.Domain { return d.planned.Uncommitted(d.committed.Catalog()) }
+
 // Stored returns the committed table or view that has the rows of one in the draft, or nil if that is new.
 // It may have another name, and fewer columns.
 func (d *Draft) Stored(def ast.Definition) ast.Definition {

@@ -127,6 +127,7 @@ func (s *session) executeControl(
 ) (out control.Outcome, err error) {
 	t, traits := &s.txn, ast.TraitsOf(stmt)
 	_, isUse := stmt.(*ast.Use)
+	_, isReport := reportSubject(stmt)
 	err = s.authorize(ctx, ident.RightLogin) // the control plane checks the rest
 	if err == nil && !traits.Reads() {
 		err = s.checkWritable()
@@ -144,8 +145,8 @@ func (s *session) executeControl(
 		err = s.commitDefinitionsEarly(ctx)
 	case !t.explicit:
 		s.revertDefinitions()
-	default:
-		err = s.commitForReport(ctx, stmt)
+	case isReport:
+		return s.report(ctx, stmt, control.Request{User: s.options.User, Domain: s.domain, Text: text, Session: s.ownerTag})
 	}
 	if err != nil {
 		return out, err

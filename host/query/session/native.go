@@ -332,15 +332,7 @@ func (s *session) controlInWriter(ctx context.Context, r Request) (out control.O
 		return out, query.NewError(fault.TransactionActive, "a transaction is already open", "COMMIT or REVERT it first")
 	}
 	if ast.TraitsOf(r.Statement).Reads() {
-		if err := s.commitForReport(ctx, r.Statement); err != nil {
-			return out, err
-		}
-		read := control.Request{User: r.User, Domain: r.Domain, Text: r.Text, Transaction: s.txn.definitions}
-		out = s.config.Control.Execute(ctx, read)
-		if len(out.Diagnostics) > 0 {
-			return out, out.Diagnostics
-		}
-		return out, nil
+		return s.report(ctx, r.Statement, control.Request{User: r.User, Domain: r.Domain, Text: r.Text})
 	}
 	if err := checkDomain(s.domain, r.Domain); err != nil {
 		return out, err

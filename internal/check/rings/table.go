@@ -209,6 +209,7 @@ var edges = []edge{
 	{"host/query/session", "host/control/planner", "it reads the dialect of a domain"},
 	{"host/query/pgcatalog/visible", "host/control/planner", "the types of columns depend on the dialect"},
 	{"host/query/session", "host/operator/writelog", "its commits wait at the fences of the write log"},
+	{"host/query/session", "host/observe/inspect", "it reports on uncommitted definitions"},
 	{"host/query/session", "host/observe/describe", "replies have rows as JSON"},
 	{"host/session/rows", "host/query/.", "it streams the results of queries"},
 	{"host/edge/api", "host/query/.", "it streams the results of queries"},
