@@ -20,6 +20,8 @@ type ResultTable struct {
 	Key []int
 	// Multiset means that equal rows are counted: under NUMBER COPIES, or for append-only input without KEY.
 	Multiset bool
+	// SignedZeros means that a multiset counts the rows with the float -0 apart from those with 0.
+	SignedZeros bool
 	// Distinct means that the input is append-only and all its fields form the KEY, so that the only change
 	// is the insert of a new row.
 	Distinct bool
@@ -44,6 +46,10 @@ func (n *node) resultTable() {
 	if !n.relationalInputs(&plan.Relational) {
 		return
 	}
+	if def.SignedZeros && (def.ApplyChanges || len(def.Key) > 0) {
+		n.r.at(fault.StageCheck, fault.ModelRange, n.r.name(), "SIGNED ZEROS needs a table without a key",
+			"remove it; in a key, -0 equals 0")
+	}
 	if def.ApplyChanges {
 		n.keyedTable(def, plan)
 		return
@@ -53,6 +59,7 @@ func (n *node) resultTable() {
 	plan.Distinct = !plan.Rows.Weighted() && len(def.Key) > 0 && len(def.Key) == values.Len()
 	updating := plan.Updating()
 	plan.Multiset = def.NumberCopies || !updating
+	plan.SignedZeros = plan.Multiset && def.SignedZeros
 	switch {
 	case def.NumberCopies && len(def.Key) > 0:
 		n.r.at(fault.StageCheck, fault.ModelRange, n.r.name(), "KEY and NUMBER COPIES exclude each other",

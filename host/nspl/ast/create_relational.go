@@ -93,12 +93,13 @@ type CreateExpirer struct {
 	Until Expr
 }
 
-// CreateResultTable is `CREATE RESULT TABLE name inputs [KEY Key] [NUMBER COPIES] [APPLY CHANGES]
-// branch routes`.
+// CreateResultTable is `CREATE RESULT TABLE name inputs [KEY Key] [NUMBER COPIES] [SIGNED ZEROS]
+// [APPLY CHANGES] branch routes`.
 type CreateResultTable struct {
 	CreateProcessor
 	Key          []Expr
 	NumberCopies bool
+	SignedZeros  bool `shape:"omitzero"`
 	ApplyChanges bool
 }
 

@@ -195,6 +195,7 @@ var Kinds = indexed([]*Kind{
 			from,
 			{Words: "KEY", Field: "Key", Optional: true, Level: EntityPause, Resets: true},
 			{Words: "NUMBER COPIES", Field: "NumberCopies", Optional: true, Level: EntityPause, Resets: true},
+			{Words: "SIGNED ZEROS", Field: "SignedZeros", Optional: true, Level: EntityPause, Resets: true, Added: true},
 			{Words: "APPLY CHANGES", Field: "ApplyChanges", Optional: true, Level: EntityPause, Resets: true},
 			branch, routes,
 		},

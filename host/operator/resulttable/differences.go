@@ -128,7 +128,7 @@ func (m *machine) importRows(s *stateful.Step, in *stateful.Input) {
 	m.allFields.Reset(values)
 	defer m.bind(nil)
 	for row, b := range in.All() {
-		d.key = stateful.ShortenKey(m.keyFields.AppendShortKey(d.key[:0], row), 0)
+		d.key = m.appendKey(d.key[:0], row)
 		m.row = m.allFields.AppendRow(m.row[:0], row)
 		term := candidate{weight: controls[0].(*array.Int64).Value(row), row: m.row}
 		if len(values) < len(plan.Mapping.Sources) {

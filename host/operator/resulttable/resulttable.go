@@ -120,6 +120,16 @@ func (m *machine) bind(columns []arrow.Array) {
 	m.allFields.Reset(columns)
 }
 
+// appendKey appends the key of the entry for a row of m.keyFields. Under SIGNED ZEROS, it ends with four bytes
+// for their signs, so the entries of rows that compare as equal are adjacent.
+func (m *machine) appendKey(dst []byte, row int) []byte {
+	key := stateful.ShortenKey(m.keyFields.AppendShortKey(dst, row), len(dst))
+	if m.plan.SignedZeros {
+		key = binary.BigEndian.AppendUint32(key, m.keyFields.ZeroSigns(row))
+	}
+	return key
+}
+
 // Rows implements stateful.Machine.
 func (m *machine) Rows(s *stateful.Step, in *stateful.Input) {
 	if in.Index > 0 && m.plan.Handover.Imports {
@@ -140,8 +150,7 @@ func (m *machine) Rows(s *stateful.Step, in *stateful.Input) {
 		m.rows = m.rows[:0]
 	}
 	for row, b := range in.All() {
-		prefix := m.lookups.Begin(b)
-		m.lookups.End(stateful.ShortenKey(m.keyFields.AppendShortKey(prefix, row), len(prefix)))
+		m.lookups.End(m.appendKey(m.lookups.Begin(b), row))
 		m.rows = append(m.rows, row)
 		if m.lookups.Full() {
 			apply()
@@ -349,6 +358,11 @@ func (m *machine) sendCopies(s *stateful.Step, sent, v versioned.Version) (done 
 
 // emit adds a change of the loaded entry to the results. number is ignored without NUMBER COPIES.
 func (m *machine) emit(s *stateful.Step, op, row []byte, number int64) {
+	if m.plan.SignedZeros {
+		// To a sink, -0 equals 0. Each combination of signs has its own range of numbers, so the keys stay unique.
+		key := m.entry.key
+		number += int64(binary.BigEndian.Uint32(key[len(key)-4:])) << 32
+	}
 	if m.plan.Multiset {
 		m.copyNumber = binary.LittleEndian.AppendUint64(append(m.copyNumber[:0], 0), uint64(number))
 	}

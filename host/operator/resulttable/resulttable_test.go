@@ -91,6 +91,29 @@ func addReader(h *statefultest.Harness, plan *model.ResultTable, readers []*read
 	return readers
 }
 
+func TestSignedZerosHaveDistinctCopyNumbers(t *testing.T) {
+	w := nodetest.New(t, `CREATE SCHEMA s (f F64, _weight I64); CREATE SCHEMA r (_op STRING, f F64, _copy I64);
+		CREATE RELAY rows SCHEMA s UNBRANCHED; CREATE RELAY out SCHEMA r UNBRANCHED;
+		CREATE RESULT TABLE t FROM rows NUMBER COPIES SIGNED ZEROS
+			TO out SET _op = input._op, f = input.f, _copy = input._copy;`, 1)
+	t.Cleanup(w.Close)
+	plan := model.Find[model.ResultTable](w.Graph, "t")
+	h := statefultest.New(t, w, &plan.Node, resulttable.Spec(plan), 1)
+	for _, step := range []struct{ input, want string }{
+		{"0|1", "insert|0|1"},
+		{"-0|1", "insert|-0|4294967297"},
+		{"0|-1", "delete|0|1"},
+		{"-0|-1", "delete|-0|4294967297"},
+	} {
+		h.Feed(0, statefultest.Row{Values: step.input})
+		got := h.Take("out")
+		if len(got) != 1 || got[0].Values != step.want {
+			t.Fatalf("after %s: got %v, want %s", step.input, got, step.want)
+		}
+		h.Restart(1)
+	}
+}
+
 func TestAgainstReference(t *testing.T) {
 	for seed := range soak.Seeds(16, 1000) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { simulate(t, seed, seed%3 == 0) })

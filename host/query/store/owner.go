@@ -79,7 +79,8 @@ func (s *Store) openLocal(ctx context.Context, d *registry.Domain, r *relation, 
 		l.subtasks[subtask.Index] = opened
 	}
 
-	if q.Keys != nil && r.locatesKeys() && !q.Watch {
+	// Under SIGNED ZEROS, a key is only the prefix of its entries, and needs a scan.
+	if q.Keys != nil && r.locatesKeys() && !q.Watch && !r.Table.SignedZeros {
 		return &lookup{localRead: l, unread: q.Keys}, nil
 	}
 	if q.Keys != nil {

@@ -207,7 +207,7 @@ const maxProbedKeys = 16
 func (r *relation) accessPath(s *selection) (p accessPath) {
 	if s.Keys != nil && len(s.Keys) <= maxProbedKeys {
 		for _, k := range s.Keys {
-			p.rows = append(p.rows, span{From: k.Key, To: slices.Concat(k.Key, []byte{0})})
+			p.rows = append(p.rows, span{From: k.Key, To: stateful.PrefixEnd(bytes.Clone(k.Key))})
 		}
 		return p
 	}

@@ -32,6 +32,7 @@ type Binder struct {
 
 // New returns a binder for the objects of env.Catalog, which may be nil.
 func New(ctx *plan.Context, env sqlapi.Environment) *Binder {
+	ctx.SignedZeros = env.Dialect.Postgres
 	return &Binder{Builder: scalar.New(ctx, env), env: env}
 }
 

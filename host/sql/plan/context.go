@@ -37,6 +37,9 @@ const WithinHint = "declare a WATERMARK, and keep the rows append-only; " +
 //
 // The first error unwinds the compilation by a panic, which Recover turns into a result.
 type Context struct {
+	// SignedZeros means that a plan must not substitute the float 0 for -0, although they compare as equal.
+	SignedZeros bool
+
 	Warnings fault.Diagnostics
 	// TableBytes returns the size of a table, or 0 if that is unknown. It may be nil.
 	TableBytes func(table ident.Name) int64

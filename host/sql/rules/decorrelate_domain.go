@@ -29,10 +29,11 @@ import (
 //	      │ └ Scan a
 //	      └ Scan b
 func (c correlation) joinDomain(input, subquery plan.Node, joinType ast.JoinType, on []*plan.Expr) plan.Node {
-	// 1 month equals 30 days, but the subquery may tell them apart. So their texts count as outer values too.
+	// 1 month equals 30 days and -0 equals 0, but the subquery may tell them apart. So their texts count as
+	// outer values too.
 	columns := c.List(c.outer)
 	for _, column := range columns {
-		if column.Type.Scalar == types.Interval {
+		if column.Type.Scalar == types.Interval || c.SignedZeros && column.Type.Scalar.Float() {
 			text := c.Define(column.Name, plan.Operation(plan.OpCast, plan.TypeOf(types.String), plan.Read(column)))
 			input = &plan.Project{Input: input, Columns: []plan.Definition{text}}
 			columns = append(columns, text.Column)

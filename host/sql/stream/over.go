@@ -68,6 +68,7 @@ func (g *generator) windowCalls(s *stream, n *plan.Over, needed plan.ColumnSet) 
 		}
 		op.results[c.Result] = computed(i)
 	}
+	r.distinguishEqualValues()
 	in := g.send(r, p)
 	def.Inputs = inputs(in)
 	out := g.generate(in, op, needed)

@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/sql/plan"
 )
@@ -70,6 +71,19 @@ func (r *record) add(f plan.Field) {
 	r.byHash[hash] = append(r.byHash[hash], len(r.fields))
 	r.resolved = append(r.resolved, resolved)
 	r.fields = append(r.fields, f)
+}
+
+// distinguishEqualValues adds the text of each float and interval in PostgreSQL's dialect. A ranker identifies
+// a row by comparing its fields, so it would otherwise miss an update from 0 to -0, or from 1 month to 30 days.
+func (r *record) distinguishEqualValues() {
+	if !r.g.env.Dialect.Postgres {
+		return
+	}
+	for i, f := range r.fields {
+		if (f.Type.Scalar.Float() || f.Type.Scalar == types.Interval) && !r.resolved[i].IsVolatile() {
+			r.field(plan.Operation(plan.OpCast, plan.TypeOf(types.String), f.Value))
+		}
+	}
 }
 
 // operand returns the field that holds a value, as the clauses of an operator name it.

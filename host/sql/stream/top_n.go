@@ -34,6 +34,7 @@ func (g *generator) topN(n *plan.TopN, needed plan.ColumnSet) *stream {
 		PartitionBy: r.operands(keys), OrderBy: orderKeys(r, n.Order), Compute: ast.Calls{call(n.Function)},
 		Limit: &ast.Uint{Value: uint64(n.Limit)}, CloseAt: closes.at, Lateness: closes.lateness,
 	}
+	r.distinguishEqualValues()
 	in := g.send(r, p)
 	def.Inputs = inputs(in)
 	op := step{kind: ident.KindRanker, definition: def, results: r.results(ast.ScopeInput), weighted: closes.window == 0}

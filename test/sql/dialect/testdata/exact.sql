@@ -39,5 +39,22 @@ SELECT count(*) FROM t
 
 -- The interpreter of the catalog returns numerics as such.
 SELECT format_type(23, NULL), 0.1 + 0.2, -relnatts / 4.0, ARRAY[1.5, NULL], NULL::numeric FROM pg_class WHERE relname = 't' ORDER BY 3
+SELECT format_type(23, NULL), sum(n::bigint) / 2, sum(n) / 2, avg(n) FROM (VALUES (1), (2)) v(n)
 !SELECT format_type(23, NULL), 1.5e-16
 !SELECT format_type(23, NULL), 1e22
+
+-- Views without a key, rankers and correlated subqueries keep the sign of a zero.
+CREATE TABLE zeros (id int PRIMARY KEY, f float8, r real, p interval)
+CREATE VIEW keyless AS SELECT f, r FROM zeros
+CREATE VIEW listed AS SELECT ARRAY[f, r] AS a FROM zeros
+CREATE VIEW lagged AS SELECT id, lag(f) OVER (ORDER BY id) AS f, lag(p) OVER (ORDER BY id) AS p FROM zeros
+CREATE VIEW earliest AS SELECT f FROM (SELECT f FROM zeros ORDER BY id LIMIT 2) q
+INSERT INTO zeros VALUES (1, '0', '-0', '1 mon'), (2, '-0', '0', '1 mon'), (3, '0', '0', NULL), (4, 'NaN', NULL, NULL)
+SELECT f::text, r::text FROM keyless WHERE f = '0' AND r = '-0' ORDER BY 1, 2
+SELECT a[1]::text, a[2]::text FROM listed ORDER BY 1, 2
+SELECT (SELECT max(b.id::text || a.f::text) FROM zeros b WHERE b.r >= a.f) FROM zeros a ORDER BY id
+UPDATE zeros SET f = -f, p = '30 days' WHERE id = 1
+DELETE FROM zeros WHERE id = 3
+SELECT f::text, r::text FROM keyless ORDER BY 1, 2
+SELECT id, f::text, p::text FROM lagged ORDER BY id
+SELECT f::text FROM earliest ORDER BY 1
