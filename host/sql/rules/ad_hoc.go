@@ -16,7 +16,9 @@ func RewriteAdHoc(c *plan.Context, q *plan.Query) *plan.Query {
 		list = selectionRules
 	}
 	for _, rule := range list {
-		q = rule.Apply(c, q)
+		if !rule.viewsOnly {
+			q = rule.Apply(c, q)
+		}
 	}
 	return q
 }

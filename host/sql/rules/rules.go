@@ -20,7 +20,9 @@ type Rule struct {
 	// AddsAggregates marks an optional rule that computes window functions with an Aggregate.
 	AddsAggregates bool
 
-	rewrite func(*rewriter, plan.Node) plan.Node
+	// viewsOnly means that a query which runs once skips the rule.
+	viewsOnly bool
+	rewrite   func(*rewriter, plan.Node) plan.Node
 }
 
 // SimplifyConditions is the only rule that can also be applied before all others.
@@ -39,6 +41,7 @@ var List = []Rule{
 	{Name: "grouping_sets", rewrite: eachNode(expandGroupingSets)},
 	{Name: "set_operations", rewrite: eachNode(countSetOperands)},
 	{Name: "semi_joins", rewrite: eachNode(findSemiJoin)},
+	{Name: "alternative_comparisons", rewrite: joinAlternativeComparisons, Optional: true, viewsOnly: true},
 	{Name: "subqueries", rewrite: eachNode(joinSubquery)},
 	{Name: "decorrelate", rewrite: eachNode(decorrelate)},
 	{Name: "timed_aggregates", rewrite: eachNode(splitTimedAggregates)},

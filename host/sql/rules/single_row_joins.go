@@ -63,11 +63,13 @@ func (r *rewriter) comparesWithGroup(join *plan.Join) bool {
 			key = key.With(right.Column)
 		}
 	}
-	if inequalities != 1 || !r.IsKey(join.Right, key) || plan.ReadsEventTime(join) {
-		return false
-	}
+	return inequalities == 1 && r.IsKey(join.Right, key) && !plan.ReadsEventTime(join) && r.hasChangingAggregate(join.Right)
+}
+
+// hasChangingAggregate reports whether a plan aggregates, and reads more than files that end.
+func (r *rewriter) hasChangingAggregate(root plan.Node) bool {
 	var grouped, changing bool
-	for _, n := range plan.Nodes(join.Right) {
+	for _, n := range plan.Nodes(root) {
 		switch n := n.(type) {
 		case *plan.Aggregate:
 			grouped = true

@@ -10,6 +10,8 @@ SELECT a.k, a.d FROM a SEMI JOIN b ON a.k = b.k AND a.d < b.d;
 SELECT a.t FROM a ANTI JOIN b ON a.t > b.t;
 -- updating
 SELECT k, n FROM a WHERE n > (SELECT avg(n) FROM b);
+-- updating
+SELECT k, n FROM a WHERE k IS NULL OR n > (SELECT avg(n) FROM b) OR n <= (SELECT min(n) FROM b WHERE b.k = a.k);
 -- append-only
 SELECT k, t FROM e WHERE NOT EXISTS (SELECT 1 FROM f WHERE f.k = e.k AND f.t BETWEEN e.t AND e.t + INTERVAL 5 SECOND);
 -- append-only
