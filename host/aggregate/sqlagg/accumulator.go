@@ -14,6 +14,9 @@ import (
 // An Accumulator computes an Aggregate over a changing set of rows. It copies what it keeps of items and
 // states. It is not safe for concurrent use.
 type Accumulator struct {
+	// Leaders is usually nil. After Load, the caller may restore the one from the time of AppendState.
+	Leaders *Leaders
+
 	aggregate *Aggregate
 	// count is the summed weight of the rows or, if there are entries, of their copies.
 	count int64
@@ -46,7 +49,7 @@ func (a *Aggregate) NewAccumulator(store Store) *Accumulator {
 // Reset removes all rows. It does not change a Store of the caller.
 func (acc *Accumulator) Reset() {
 	acc.count, acc.oldest, acc.next = 0, 0, 0
-	acc.malformed = false
+	acc.malformed, acc.Leaders = false, nil
 	acc.totals.reset()
 	acc.own.reset()
 	clear(acc.cursors)

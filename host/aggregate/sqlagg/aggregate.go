@@ -164,4 +164,6 @@ func (a *Aggregate) Bounded() bool { return !a.hasEntries() || a.limit == 1 && !
 func (a *Aggregate) Grows() bool { return a.hasEntries() && (a.limit == 0 || a.mode.removes()) }
 
 // Scans reports whether computing a result reads all stored values.
-func (a *Aggregate) Scans() bool { return a.add == nil && a.limit == 0 && a.cursors == 0 }
+func (a *Aggregate) Scans() bool {
+	return a.add == nil && a.limit == 0 && a.cursors == 0 && a.Function != "mode"
+}

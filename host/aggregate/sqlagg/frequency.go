@@ -15,9 +15,13 @@ import (
 
 // distinctValues yields the first entry of each distinct value, with the weight of all of them. It is valid
 // until the next.
-func (acc *Accumulator) distinctValues(yield func(*entry) bool) {
+func (acc *Accumulator) distinctValues(yield func(*entry) bool) { acc.distinctValuesFrom(nil, yield) }
+
+// distinctValuesFrom is distinctValues from a primary key on.
+func (acc *Accumulator) distinctValuesFrom(primary []byte, yield func(*entry) bool) {
 	var first entry
-	for e := range acc.entries {
+	entries := func(yield func(entry) bool) { acc.scan(primary, false, yield) }
+	for e := range entries {
 		if first.weight > 0 && bytes.Equal(e.key[:e.primarySize], first.key[:first.primarySize]) {
 			first.weight = acc.aggregate.copies(first.weight + e.weight)
 			continue
@@ -59,13 +63,7 @@ func bindMode(a *Aggregate) error {
 	a.Type = a.argTypes[0]
 	a.countValues()
 	a.result = func(acc *Accumulator, dst []byte) ([]byte, error) {
-		var best entry
-		for e := range acc.distinctValues {
-			if a.byFrequency(e, &best) < 0 {
-				best.copyFrom(e)
-			}
-		}
-		return append(dst, best.value()...), nil
+		return append(dst, acc.mostFrequent()...), nil
 	}
 	return nil
 }

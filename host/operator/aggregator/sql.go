@@ -8,6 +8,7 @@ import (
 	"github.com/nervix-go/nervix/host/aggregate/sqlagg"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/operator/stateful"
+	"github.com/nervix-go/nervix/host/storage/keyed"
 )
 
 // sqlAccumulator keeps an accumulator of package sqlagg. Its state is the detail with its tag, and its
@@ -19,12 +20,23 @@ type sqlAccumulator struct {
 	entries     entryStore
 	// stored is the state as it was read.
 	stored []byte
+	// leaders has up to maxLeaderGroups elements. It is empty unless the aggregate is `mode`.
+	leaders map[groupID]*sqlagg.Leaders
 
 	item, state []byte // working memory
 }
 
+// maxLeaderGroups bounds memory that does not spill. Further large groups are scanned for each result.
+const maxLeaderGroups = 1024
+
+type groupID struct {
+	branch keyed.Branch
+	key    string
+}
+
 func newSQLAccumulator(bound *sqlagg.Aggregate, tag uint64) *sqlAccumulator {
 	a := &sqlAccumulator{tag: tag, in: bound.NewInput(), entries: entryStore{tag: tag + 1}}
+	a.leaders = make(map[groupID]*sqlagg.Leaders)
 	a.accumulator = bound.NewAccumulator(&a.entries)
 	return a
 }
@@ -43,9 +55,31 @@ func (a *sqlAccumulator) read(g *group) {
 	if err := a.accumulator.Load(stored); err != nil {
 		g.step.Err = err
 	}
+	if len(a.leaders) > 0 && len(stored) > 0 { // otherwise they may be those of a closed group
+		a.accumulator.Leaders = a.leaders[groupID{g.branch, string(g.key)}]
+	}
+}
+
+// keepLeaders replaces the leaders of a group with those of the accumulator.
+func (a *sqlAccumulator) keepLeaders(g *group) {
+	id := groupID{g.branch, string(g.key)}
+	delete(a.leaders, id)
+	if a.accumulator.Leaders == nil {
+		return
+	}
+	for other := range a.leaders {
+		if len(a.leaders) < maxLeaderGroups {
+			break
+		}
+		delete(a.leaders, other)
+	}
+	a.leaders[id] = a.accumulator.Leaders
 }
 
 func (a *sqlAccumulator) write(g *group) {
+	if len(a.leaders) > 0 || a.accumulator.Leaders != nil {
+		a.keepLeaders(g)
+	}
 	a.state = a.accumulator.AppendState(a.state[:0])
 	switch {
 	case a.accumulator.Err() != nil:

@@ -170,3 +170,20 @@ func TestOversizedResultHasNoRow(t *testing.T) {
 	h.Feed(0, statefultest.Row{Values: text + "|-65535"})
 	expect(t, h, text+"|1")
 }
+
+func TestModesOfLargeGroupsStayApart(t *testing.T) {
+	h := start(t, "k I64, n I64, _weight I64", "UNBRANCHED", "GROUP BY k COMPUTE sql_aggregate('mode', n)",
+		"k I64, _1 I64 OPTIONAL", 1)
+	var rows []statefultest.Row
+	for n := range 1200 {
+		rows = append(rows, statefultest.Row{Values: fmt.Sprintf("%d|%d|1", n%2, n)})
+	}
+	h.Feed(0, rows...)
+	h.Take("out")
+	h.Feed(0, statefultest.Row{Values: "0|800|2"})
+	expect(t, h, "0|800|1", "0|0|-1")
+	h.Feed(0, statefultest.Row{Values: "1|1|-1"})
+	expect(t, h, "1|3|1", "1|1|-1")
+	h.Feed(0, statefultest.Row{Values: "0|800|-3"})
+	expect(t, h, "0|0|1", "0|800|-1")
+}
