@@ -32,6 +32,8 @@ type request struct {
 	Now       int64
 	filter    ast.Expr
 	arguments query.Arguments
+	// ownNode means that the pages are not sent to another node.
+	ownNode bool
 }
 
 // aheadOf reports whether the client has seen a later revision than d, which may be nil.
@@ -92,7 +94,7 @@ func (s *Store) openLocal(ctx context.Context, d *registry.Domain, r *relation, 
 	if q.Watch {
 		return newChangeReader(l)
 	}
-	return &scanner{localRead: l, path: r.accessPath(&q.selection)}, nil
+	return &scanner{localRead: l, path: r.accessPath(&q.selection), ownNode: q.ownNode}, nil
 }
 
 func (s *Store) openSubtask(ctx context.Context, d *registry.Domain, r *relation, subtask ident.Subtask) (Subtask, error) {

@@ -19,6 +19,8 @@ import (
 const (
 	pageRows  = 2048
 	pageBytes = 1 << 20
+	// walkedPageRows replaces pageRows in a walk for this node. An aggregation visits each group once per page.
+	walkedPageRows = 4 * pageRows
 )
 
 // The operations of changes. They are sent between nodes.
@@ -72,6 +74,8 @@ type pageState struct {
 	bounds []bound
 	// keys, if not nil, has the only keys that match.
 	keys map[string]bool
+	// maxRows can raise pageRows.
+	maxRows int
 	// changes means that the pages have ops.
 	changes bool
 	ops     []byte
@@ -108,7 +112,7 @@ func (b *pageBuilder) check(err error) bool {
 }
 
 func (b *pageBuilder) full() bool {
-	return b.columns.Len() >= pageRows || b.columns.Bytes() >= pageBytes || b.err != nil
+	return b.columns.Len() >= max(b.maxRows, pageRows) || b.columns.Bytes() >= pageBytes || b.err != nil
 }
 
 // matches reports whether v has a row that satisfies the keys and bounds.

@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"context"
 	"slices"
+	"sync/atomic"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/operator/keyedtable"
@@ -87,11 +88,15 @@ func (l *lookup) readBatch(state keyed.State) {
 // the key at which to continue. That misses nothing, because the entries of a pinned epoch stay in place.
 type scanner struct {
 	localRead
-	path accessPath
+	path    accessPath
+	ownNode bool // see request
 
 	// subtask and part are being read. branches has their unfinished branches, and is nil before they are listed.
 	subtask, part int
 	branches      []keyed.Branch
+	// walk replaces branches for a full scan of a large part.
+	walk       *keyed.Walk
+	walkClosed *atomic.Bool
 	// spans is what is left of the first branch, and is empty before that is begun. indexed selects their table.
 	spans   []span
 	indexed bool
@@ -112,15 +117,57 @@ func (s *scanner) next(ctx context.Context) (page, error) {
 			continue
 		}
 		s.check(subtask.View(ctx, s.part, s.epoch, s.readPart))
-		if len(s.branches) == 0 {
+		if len(s.branches) == 0 && s.walk == nil {
 			s.part, s.branches = s.part+1, nil
 		}
 	}
 	return s.finish(ctx, s.subtask == len(s.subtasks))
 }
 
+func (s *scanner) close() {
+	if s.walk != nil {
+		s.walkClosed.Store(true)
+	}
+	s.localRead.close()
+}
+
+// minWalkedRows is the size of a part from which a full scan ignores the order of keys.
+const minWalkedRows = 1 << 16
+
+// walkPart is readPart for s.walk.
+func (s *scanner) walkPart(state keyed.State) {
+	if !s.walk.Reads(state) {
+		s.check(errInterrupted(s.relation.name, "its operator was restarted"))
+		return
+	}
+	if s.ownNode {
+		s.maxRows = walkedPageRows
+	}
+	done := s.walk.Continue(2*walkedPageRows, func(b keyed.Branch, key, value []byte) bool {
+		if v := s.rowAt(state, b, key, value); s.matches(v) {
+			s.add(opInsert, v)
+		}
+		return !s.full()
+	})
+	s.visited = pageRows
+	s.check(state.Err())
+	if done {
+		s.walkClosed.Store(true)
+		s.walk = nil
+	}
+}
+
 // readPart continues with the current part until that or the page ends.
 func (s *scanner) readPart(state keyed.State) {
+	tables := state.(*keyed.Tables)
+	if s.path.full && s.branches == nil && s.walk == nil && tables.Count(versioned.RowsTable) >= minWalkedRows {
+		s.walkClosed = new(atomic.Bool)
+		s.walk = tables.StartWalk(versioned.RowsTable, s.walkClosed.Load)
+	}
+	if s.walk != nil {
+		s.walkPart(state)
+		return
+	}
 	if s.branches == nil {
 		s.branches = slices.Collect(state.Branches)
 	}

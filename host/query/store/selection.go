@@ -192,6 +192,8 @@ func (s *selection) spanOf(fields []int) (keys span, rank int) {
 
 // accessPath lists the entries that a scan visits in each branch.
 type accessPath struct {
+	// full means that those are all rows, in any order.
+	full bool
 	// rows has spans of versioned.RowsTable.
 	rows []span
 	// index, if not nil, is used instead in the branches in which it is complete.
@@ -233,5 +235,6 @@ func (r *relation) accessPath(s *selection) (p accessPath) {
 			p.indexSpan.From, p.indexSpan.To = p.index.Span(values.From, values.To)
 		}
 	}
+	p.full = best == 0
 	return p
 }

@@ -213,6 +213,7 @@ func (s *Store) tryOpen(ctx context.Context, q *request) (sources []source, _ er
 		})
 		var opened source
 		if node == s.node {
+			own.ownNode = true
 			opened, err = s.openLocal(ctx, d, r, &own)
 		} else {
 			opened, err = s.openRemote(ctx, node, r, own)

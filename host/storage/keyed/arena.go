@@ -13,6 +13,8 @@ const (
 	chunkBytes = 1 << chunkBits
 	// A record of more than largeBytes gets a chunk of its own.
 	largeBytes = chunkBytes / 4
+	// minChunkBytes is the size of the first chunks. They grow with the arena, because most states are small.
+	minChunkBytes = 4 << 10
 	// maxSpare bounds the empty buffers that are kept for reuse.
 	maxSpare = 8
 )
@@ -82,6 +84,8 @@ type arena struct {
 	// rewritten lists the records with flagRewritten, and rewrittenBytes is their size.
 	rewritten      []ref
 	rewrittenBytes int
+	// walks may include closed ones.
+	walks []*Walk
 }
 
 func (a *arena) record(r ref) []byte { return a.chunks[r.chunk()].data[r.offset():] }
@@ -138,7 +142,7 @@ func (a *arena) newChunk(to tail, size int) uint32 {
 	case last >= 0:
 		c.data, a.spare = a.spare[last], a.spare[:last]
 	default:
-		c.data = make([]byte, 0, chunkBytes)
+		c.data = make([]byte, 0, min(max(int(a.bytes), 4*size, minChunkBytes), chunkBytes))
 	}
 	a.bytes += int64(cap(c.data))
 	a.allocated += int64(cap(c.data))
@@ -162,6 +166,9 @@ func (a *arena) newChunk(to tail, size int) uint32 {
 
 // kill marks an indexed record as dead.
 func (a *arena) kill(r ref) {
+	if len(a.walks) > 0 {
+		a.displaceRecord(r)
+	}
 	c := &a.chunks[r.chunk()]
 	rec := c.data[r.offset():]
 	if rec[0] |= flagDead; rec[0]&flagDeleted != 0 {
@@ -197,6 +204,7 @@ func (a *arena) each(n uint32, visit func(r ref, flags byte, key, value []byte) 
 
 // release frees a chunk that the index no longer refers to.
 func (a *arena) release(n uint32, reuse bool) {
+	a.displaceChunk(n)
 	c := &a.chunks[n]
 	a.bytes -= int64(cap(c.data))
 	if reuse && cap(c.data) == chunkBytes && len(a.spare) < maxSpare {

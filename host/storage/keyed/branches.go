@@ -12,13 +12,20 @@ import (
 // GroupOf returns the key group of a branch. Unbranched state is in group 0.
 func GroupOf(key *batch.Key) uint8 { return key.Group() }
 
-const cacheBits = 12
+// A cache starts with minCacheSets, because most operators have few branches, and grows by cacheGrowth.
+const (
+	minCacheSets = 1 << 4
+	maxCacheSets = 1 << 12
+	cacheGrowth  = 4
+)
 
 // keyCache remembers recent branches, in sets of two. It omits long keys, because its memory is not counted.
 type keyCache struct {
-	byKey, byBranch *[1 << cacheBits]cacheSet
-	name            ident.Name // of the branch declaration
-	unbranched      Branch
+	byKey, byBranch []cacheSet
+	// added counts the insertions since the cache has last grown.
+	added      int
+	name       ident.Name // of the branch declaration
+	unbranched Branch
 }
 
 type cacheSet [2]cachedKey
@@ -29,7 +36,9 @@ type cachedKey struct {
 	branch Branch
 }
 
-func cacheSlot(n uint64) uint64 { return n * 0x9e3779b97f4a7c15 >> (64 - cacheBits) }
+func (c *keyCache) slot(n uint64) uint64 {
+	return (n * 0x9e3779b97f4a7c15 >> 32) * uint64(len(c.byKey)) >> 32
+}
 
 func (c *keyCache) add(key *batch.Key, b Branch) {
 	if key == nil {
@@ -39,11 +48,13 @@ func (c *keyCache) add(key *batch.Key, b Branch) {
 	if len(key.Text) > LongKeyBytes {
 		return
 	}
-	if c.byKey == nil {
-		c.byKey, c.byBranch = new([1 << cacheBits]cacheSet), new([1 << cacheBits]cacheSet)
+	if c.added >= len(c.byKey) && len(c.byKey) < maxCacheSets {
+		sets := max(minCacheSets, cacheGrowth*len(c.byKey))
+		c.byKey, c.byBranch, c.added = make([]cacheSet, sets), make([]cacheSet, sets), 0
 	}
+	c.added++
 	c.name = key.Branch
-	for _, set := range [...]*cacheSet{&c.byKey[cacheSlot(key.Hash)], &c.byBranch[cacheSlot(uint64(b))]} {
+	for _, set := range [...]*cacheSet{&c.byKey[c.slot(key.Hash)], &c.byBranch[c.slot(uint64(b))]} {
 		if set[0].branch != b {
 			set[1] = set[0]
 		}
@@ -57,7 +68,7 @@ func (c *keyCache) branch(key *batch.Key) Branch {
 		return c.unbranched
 	}
 	if c.byKey != nil {
-		for _, e := range &c.byKey[cacheSlot(key.Hash)] {
+		for _, e := range &c.byKey[c.slot(key.Hash)] {
 			if e.hash == key.Hash && key.Equal(e.key) {
 				return e.branch
 			}
@@ -69,7 +80,7 @@ func (c *keyCache) branch(key *batch.Key) Branch {
 // key returns the cached key of b, or nil.
 func (c *keyCache) key(b Branch) *batch.Key {
 	if c.byBranch != nil {
-		for _, e := range &c.byBranch[cacheSlot(uint64(b))] {
+		for _, e := range &c.byBranch[c.slot(uint64(b))] {
 			if e.branch == b {
 				return e.key
 			}
@@ -83,8 +94,8 @@ func (c *keyCache) forget(text []byte, b Branch) {
 		c.unbranched = 0
 	}
 	if c.byKey != nil {
-		c.byKey[cacheSlot(batch.HashKey(c.name, string(text)))] = cacheSet{}
-		c.byBranch[cacheSlot(uint64(b))] = cacheSet{}
+		c.byKey[c.slot(batch.HashKey(c.name, string(text)))] = cacheSet{}
+		c.byBranch[c.slot(uint64(b))] = cacheSet{}
 	}
 }
 

@@ -69,7 +69,7 @@ func (s *Tables) prefetchQueue(q int, b Branch) {
 	// What is loaded for all groups must stay in memory until it is used.
 	limit := int(min(max(s.allowance()/(Groups*smallBranchBytes/2), 4), loadBatch))
 	branches := []Branch{b}
-	s.sets[b.Group()][1+q].walk(nil, nil, false, func(key []byte) ([]byte, bool) {
+	s.setsOf(b.Group())[1+q].walk(nil, nil, false, func(key []byte) ([]byte, bool) {
 		branches = append(branches, parseElement(key[prefixLen(key):]).branch)
 		return key, len(branches) <= limit
 	})

@@ -47,7 +47,7 @@ type Tables struct {
 
 	arena    arena
 	index    index
-	sets     [Groups][1 + queueCount]keySet
+	sets     [Groups]*groupSets // see setsOf
 	setBytes int64
 	queues   [queueCount]queue
 	cache    keyCache
@@ -139,13 +139,23 @@ func (s *Tables) memory() int64 {
 	return s.arena.bytes + int64(8*len(s.index.slots)) + s.setBytes + s.spill.memory()
 }
 
+type groupSets [1 + queueCount]keySet
+
+// setsOf returns the sorted sets of a key group. They are made on demand, because small views use few groups.
+func (s *Tables) setsOf(group uint8) *groupSets {
+	if s.sets[group] == nil {
+		s.sets[group] = new(groupSets)
+	}
+	return s.sets[group]
+}
+
 // setOf returns the set for a key or prefix of a sorted table. Each queue has its own, so that it is
 // changed mostly at its two ends.
 func (s *Tables) setOf(key []byte) *keySet {
 	if t := tableOf(key); t >= tableTimers && t <= tableIdle {
-		return &s.sets[key[0]][1+t-tableTimers]
+		return &s.setsOf(key[0])[1+t-tableTimers]
 	}
-	return &s.sets[key[0]][0]
+	return &s.setsOf(key[0])[0]
 }
 
 // place is the result of a lookup. It is valid until the index changes.

@@ -76,7 +76,7 @@ func (s *Tables) front(q int, group uint8) (h head, subkey []byte) {
 	}
 	if s.maybeSpilled(Shared(group)) {
 		s.Scan(Shared(group), t, nil, nil, false, visit)
-	} else { // elements have no values, so the index need not be searched
+	} else if s.sets[group] != nil { // elements have no values, so the index need not be searched
 		s.sets[group][1+q].walk(nil, nil, false, func(key []byte) ([]byte, bool) {
 			return key, visit(key[prefixLen(key):], nil)
 		})
@@ -122,6 +122,9 @@ func (s *Tables) ClearTimer(t Timer) { s.dequeue(int(t.Clock), t.At, t.Branch, t
 
 // NextTimer implements State.
 func (s *Tables) NextTimer(c Clock) (at int64, ok bool) {
+	if s.counts[tableTimers+Table(c)] == 0 {
+		return 0, false
+	}
 	h := s.head(int(c))
 	return h.at, h.ok
 }

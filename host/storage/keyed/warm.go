@@ -48,7 +48,7 @@ func (s *Tables) warmKeys(groups []batch.Group) {
 	sum := uint64(0)
 	for _, g := range groups {
 		if g.Key != nil {
-			set := &s.cache.byKey[cacheSlot(g.Key.Hash)]
+			set := &s.cache.byKey[s.cache.slot(g.Key.Hash)]
 			sum += set[0].hash + uint64(set[1].branch)
 		}
 	}
