@@ -27,7 +27,7 @@ const (
 	minIngestBytes = 64 << 10
 	// maxPointDeletes is the number of deltas that are deleted one by one. After each range deletion, the next
 	// reader sorts all those of the memtable again.
-	maxPointDeletes = 64
+	maxPointDeletes = 1024
 )
 
 // armLocked has a stream merged after mergeInterval.
