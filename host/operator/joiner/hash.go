@@ -201,7 +201,7 @@ func (j *hashJoin) joinProbes(s *stateful.Step) (yielded bool) {
 			complete = j.rewindRound(probes, cursor)
 		}
 		for i := range complete {
-			j.store(s, &probes[i])
+			j.store(s, &probes[i], probes[i+1:complete])
 		}
 		probes = probes[complete:]
 		yielded = !tested || s.ShouldYield() || j.visited >= stepPairs
@@ -351,8 +351,8 @@ func (j *hashJoin) countMatch(s *stateful.Step, c *candidate, offset int, stored
 	j.emitAlone(s, p.branch, j.other(), change)
 }
 
-// store completes a probe that has visited all its candidates.
-func (j *hashJoin) store(s *stateful.Step, p *probe) {
+// store completes a probe that has visited all its candidates. It must be called for the rest at once.
+func (j *hashJoin) store(s *stateful.Step, p *probe, rest []probe) {
 	// With event time, only its expiry shows that a row has no match.
 	matched := p.matches > 0
 	if j.emitsAlone(j.side, matched) && (matched || p.key == nil || !j.plan.EventTime) {
@@ -366,7 +366,9 @@ func (j *hashJoin) store(s *stateful.Step, p *probe) {
 		j.addToRun(s, p)
 		return
 	}
-	existed := j.tables[j.side].insert(s.State, p.branch, p.key, &p.storedRow)
+	storesAll := j.tables[left].weight && !j.plan.EventTime
+	again := storesAll && len(rest) > 0 && rest[0].branch == p.branch && rest[0].key != nil && bytes.Equal(rest[0].key, p.key)
+	existed := j.tables[j.side].insert(s.State, p.branch, p.key, &p.storedRow, again)
 	if j.plan.EventTime {
 		j.scheduleExpiry(s, p, !existed)
 	}

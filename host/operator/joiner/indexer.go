@@ -164,7 +164,7 @@ func (j *hashJoin) indexRows(s *stateful.Step, b keyed.Branch, side keyed.Table,
 		fields, rest = stateful.CutSized(rest)
 		matches, size := binary.Uvarint(rest)
 		rest = rest[size:]
-		j.tables[side].insert(s.State, b, key, &storedRow{matches: int64(matches), weight: 1, fields: fields})
+		j.tables[side].insert(s.State, b, key, &storedRow{matches: int64(matches), weight: 1, fields: fields}, false)
 		j.indexer.moved++
 	}
 }

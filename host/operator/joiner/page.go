@@ -107,6 +107,9 @@ type pageTable struct {
 	rowFormat
 	table keyed.Table
 
+	// unsaved means that head has changes for the key of the next insert.
+	unsaved bool
+
 	// Scratch space.
 	head, extra page
 	subkey      []byte
@@ -129,15 +132,22 @@ func (t *pageTable) save(state keyed.State, b keyed.Branch, subkey []byte, p pag
 	}
 }
 
-// insert adds a row under a key, and reports whether the key had rows before.
-func (t *pageTable) insert(state keyed.State, b keyed.Branch, key []byte, r *storedRow) (existed bool) {
-	t.head, existed = t.load(state, b, key, t.head)
+// insert adds a row under a key, and reports whether the key had rows before. again promises that the next
+// use of the table is an insert of the same key. The two halves of an update then leave its page in place.
+func (t *pageTable) insert(state keyed.State, b keyed.Branch, key []byte, r *storedRow, again bool) (existed bool) {
+	existed = t.unsaved
+	if !t.unsaved {
+		t.head, existed = t.load(state, b, key, t.head)
+	}
 	if t.weight {
 		t.insertWeighted(state, b, key, r)
 	} else {
 		t.appendRow(state, b, key, r)
 	}
-	t.save(state, b, key, t.head)
+	t.unsaved = again
+	if !again {
+		t.save(state, b, key, t.head)
+	}
 	return existed
 }
 
