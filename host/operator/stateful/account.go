@@ -9,3 +9,6 @@ func (u *unit) Account() *lanes.Account { return u.op.Node().Account() }
 
 // Account implements lanes.ChargedTask.
 func (w *wakeup) Account() *lanes.Account { return (*unit)(w).Account() }
+
+// Account implements lanes.ChargedTask.
+func (w *regionWakeup) Account() *lanes.Account { return (*unit)(w).Account() }

@@ -89,6 +89,21 @@ func (r *round) fail(reason error) {
 	*r = round{}
 }
 
+// commitAndReport ends a Run. more and changed are as in publish.
+func (u *unit) commitAndReport(l *lanes.Lane, more bool) (changed bool) {
+	// The status must cover a row before the row is acknowledged; see output.Progress. Most runs in a
+	// region only follow the epoch, and pass nothing on.
+	if r := &u.gathering; u.region == nil || r.holding() || len(r.added) > 0 {
+		changed = u.publish(more)
+		u.reportEpoch(false)
+	}
+	u.saveAging()
+	u.commit(l)
+	changed = u.publish(more) || changed
+	u.reportEpoch(true)
+	return changed
+}
+
 // commit hands the gathered round to the store, unless the previous one is still in flight.
 func (u *unit) commit(l *lanes.Lane) {
 	if !u.commitsAlone() {

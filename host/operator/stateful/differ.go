@@ -169,7 +169,7 @@ func (u *unit) defersChanges(spilled bool) bool {
 
 // emitChanges runs one step for the differences that are due, and reports whether there were any.
 func (u *unit) emitChanges(l *lanes.Lane, now vtime.Logical) bool {
-	if !u.hasChanges() || u.defersChanges(u.read().spilled) {
+	if !u.hasChanges() || u.defersChanges(u.status.spilled) {
 		return false
 	}
 	if u.tracker != nil && u.changes.started && u.tracker.BlocksMarks(u.conditions()) {

@@ -112,7 +112,7 @@ func (u *unit) reportEpoch(mayIdle bool) {
 	if u.epoch == nil {
 		return
 	}
-	s := u.read()
+	s := u.status
 	r := epoch.Report{Round: u.epoch.Round, Rows: g.rows, Pending: g.rows > 0 || g.changed || s.deferring}
 	if s.started && !u.epoch.Loading[u.op.built.Ref.Name] && u.owesFailures() {
 		r.Pending = true // failed results reach the mark of their view in a drain

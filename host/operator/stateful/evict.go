@@ -61,6 +61,9 @@ func (u *unit) victims(now vtime.Logical) func() (keyed.Branch, bool) {
 		return nil
 	}
 	ttl, limit := u.op.lifetime()
+	if ttl == 0 && limit == 0 {
+		return nil
+	}
 	cutoff := u.op.cutoff(now.NS(), ttl)
 	return func() (keyed.Branch, bool) {
 		if ttl > 0 && cutoff != math.MinInt64 {

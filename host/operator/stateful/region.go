@@ -13,12 +13,29 @@ import (
 
 // joinRegion makes a new unit a member of its operator's region.
 func (u *unit) joinRegion(r *region.Region) {
-	u.region = r.Join(u.wake, func(err error) {
+	u.region = r.Join(func() { u.lane.Post((*regionWakeup)(u)) }, func(err error) {
 		u.post(func(l *lanes.Lane) {
 			u.broken = u.broken || err != nil // the region has reported it
 			u.committed(l, err)
 		})
 	})
+}
+
+// regionWakeup is the task by which a region wakes a unit.
+type regionWakeup unit
+
+// Run implements lanes.Task. A drained unit only has to hand its delta over, which changes no status.
+func (w *regionWakeup) Run(l *lanes.Lane) {
+	u := (*unit)(w)
+	running := !u.stepping && !u.broken && u.reason == nil && u.op.failed() == nil
+	onlyCommits := running && u.group.stage == sealed && u.gathering.inRegion && !u.inFlight && !u.woken.Load()
+	if onlyCommits && u.status.committing && u.region.Due() {
+		u.commitInRegion(l)
+		if u.inFlight {
+			return
+		}
+	}
+	u.wake()
 }
 
 // commitsAlone reports whether the gathered round needs no commit of a region. Housekeeping does not,
@@ -129,7 +146,7 @@ func (u *unit) followsProgress() bool {
 		return true
 	}
 	_, isRunner := u.currentMachine().(Runner)
-	waits := u.spec.Awaits != nil || u.spec.CaughtUpTime || u.spec.Paces || u.read().timed
+	waits := u.spec.Awaits != nil || u.spec.CaughtUpTime || u.spec.Paces || u.status.timed
 	follows := isRunner || waits || u.epoch == nil
 	u.ignoresProgress.Store(!follows)
 	return follows

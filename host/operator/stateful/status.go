@@ -123,7 +123,7 @@ func (u *unit) inspect(s *status) {
 	}
 	s.differing = u.hasChanges() && !u.lag.active // no drain or pause waits for the changes of a lag
 	s.deferring = s.differing && u.defersChanges(s.spilled)
-	if !s.deferring || !u.read().deferring {
+	if !s.deferring || !u.status.deferring {
 		u.group.deferredAt = u.lane.Now()
 	}
 	s.overdue = int64(u.lane.Now().Sub(u.group.deferredAt)) > maxPhaseAge

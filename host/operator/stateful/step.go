@@ -107,7 +107,7 @@ func (u *unit) guarded(l *lanes.Lane, f func(*Step)) error {
 	if u.extension != nil {
 		conditions = u.conditions()
 	}
-	if u.beginRunnerStep() || u.read().spilled {
+	if u.beginRunnerStep() || u.status.spilled {
 		u.stepping = true
 		section := l.Enter(nil)
 		defer func() {

@@ -109,7 +109,7 @@ type unit struct {
 		sync.Mutex
 		list []func(*lanes.Lane)
 	}
-	// Guarded by op.mu.
+	// Only the lane changes status, under op.mu. It may therefore read it without the lock.
 	status status
 }
 
@@ -309,13 +309,7 @@ func (u *unit) Run(l *lanes.Lane) {
 	if u.unbuffer(l) {
 		more = true
 	}
-	// The status must cover a row before the row is acknowledged; see output.Progress.
-	changed := u.publish(more)
-	u.reportEpoch(false)
-	u.saveAging()
-	u.commit(l)
-	changed = u.publish(more) || changed
-	u.reportEpoch(true)
+	changed := u.commitAndReport(l, more)
 	if u.progress.Ticking { // those downstream poll
 		before.Time = u.progress.Time
 	}
@@ -336,7 +330,7 @@ func (u *unit) work(l *lanes.Lane, now vtime.Logical) (more bool) {
 	u.resolveFlights(l, now)
 	u.logCause(l)
 	if u.stopped() {
-		s := u.read()
+		s := u.status
 		u.group.exhausted = s.nextEvent == never && s.nextDomain > now.NS() && !u.hasChanges() && !u.step.Again &&
 			u.state.Count(tableTentative) == 0
 		if u.group.stage != sealed && u.lags(now) {
@@ -417,7 +411,7 @@ func (u *unit) arm(l *lanes.Lane) {
 	if u.outbox.retries > 0 {
 		wait = u.outbox.nextRetry(l.Now())
 	}
-	if at := u.read().nextDomain; at != never && !u.full() && !u.timeStopped() && !u.lag.active {
+	if at := u.status.nextDomain; at != never && !u.full() && !u.timeStopped() && !u.lag.active {
 		if left, err := u.op.Clock.Until(vtime.LogicalFromNS(at)); err == nil {
 			wait = min(wait, max(left, minTimerWait))
 		}

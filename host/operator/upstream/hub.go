@@ -359,6 +359,9 @@ func (v *view) Identifies(input int) bool {
 
 func (v *view) LapsePending() bool {
 	s := v.hub.current()
+	if len(s.sources)+len(s.remotes) == 0 {
+		return false
+	}
 	return slices.ContainsFunc(s.producers[v.operator.Ref], func(task ident.Task) bool {
 		source, r := s.sources[task], s.remotes[task]
 		return source != nil && source.lapsePending() || r != nil && r.answer().LapsePending
