@@ -65,6 +65,7 @@ func NewBuilder(input expr.Scope, opts expr.Options) *Builder {
 func (b *Builder) Finish(routes int) *Set {
 	b.set.routes = routes
 	b.set.layOut()
+	b.input, b.opts, b.StoredForm = nil, expr.Options{}, nil // or the Set would retain a whole graph
 	return &b.set
 }
 

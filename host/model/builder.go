@@ -35,7 +35,7 @@ func build(c *candidate, objects []ident.Ref) *Graph {
 		prints: fingerprints{c: c, made: make(map[*entry]Fingerprint)}, broken: make(map[ident.Ref]bool),
 		copies: map[ident.Name]string{},
 	}
-	b.prints.byInput = make(map[fingerprintInput]Fingerprint)
+	b.prints.byInput = make(map[fingerprintInput]Fingerprint, len(c.reuse.fingerprints))
 	b.g.fingerprints = b.prints.byInput
 	b.resolve()
 	for _, e := range c.scope {
@@ -98,6 +98,9 @@ func (b *builder) each(kind ident.Kind, check func(*report, *entry)) {
 func (b *builder) resolve() {
 	referrers := make(map[ident.Ref][]ident.Ref)
 	for _, e := range b.c.scope {
+		if b.c.reuse.unchanged(e) {
+			continue
+		}
 		r := &report{c: b.c, e: e}
 		for _, reference := range e.def.References() {
 			target := b.c.ref(reference.Kind, reference.Name)

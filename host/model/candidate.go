@@ -204,6 +204,15 @@ func (c *candidate) affected() []ident.Ref {
 // focus sets the scope to what it takes to validate some objects: their dependencies, and other writers of their files.
 func (c *candidate) focus(on []ident.Ref) {
 	c.scope = nil
+	if c.reuse.graph != nil { // the scope is the whole catalog, which is sorted
+		c.entries = make(map[ident.Ref]*entry, len(on))
+		for def := range c.now.All() {
+			e := &entry{ref: c.now.Ref(def), def: def, origin: stored}
+			c.entries[e.ref] = e
+			c.scope = append(c.scope, e)
+		}
+		return
+	}
 	files := map[string]bool{"": true}
 	catalog.Closure(on, func(ref ident.Ref, add func(ident.Ref)) {
 		e := c.entry(ref)

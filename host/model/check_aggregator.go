@@ -92,9 +92,11 @@ func (n *node) aggregator() {
 		return
 	}
 	for i := range plan.Accumulators {
-		if a := &plan.Accumulators[i]; a.Kind == AppendOnly {
-			a.Set, a.builder = a.builder.Finish(1), nil
+		a := &plan.Accumulators[i]
+		if a.Kind == AppendOnly {
+			a.Set = a.builder.Finish(1)
 		}
+		a.builder = nil // it refers to this graph, which the plan can outlive
 	}
 	n.relationalState(&plan.Relational, "", n.input)
 	if n.add(plan) {

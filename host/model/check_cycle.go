@@ -21,6 +21,9 @@ const earlyEdges = 64
 func (b *builder) checkCycles() {
 	var between []ident.Ref
 	for _, e := range b.c.scope {
+		if b.c.reuse.unchanged(e) { // a new cycle has a changed operator
+			continue
+		}
 		_, touched := b.c.touched[e.ref]
 		if in, out := catalog.RelaysOf(e.def); len(in) > 0 && len(out) > 0 && (touched || b.c.whole || b.c.early) {
 			between = append(between, e.ref)

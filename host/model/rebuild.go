@@ -14,6 +14,7 @@ import (
 // shares the plans of the views that the change does not concern, so neither graph may be modified.
 func Rebuild(previous *Graph, drops []ident.Ref, puts []ast.Definition, options ...Option) (*Graph, fault.Diagnostics) {
 	reuse := planReuse{graph: previous, fingerprints: previous.fingerprints, touched: make(map[ident.Ref]bool)}
+	reuse.changed = make(map[ast.Definition]bool)
 	definitions := previous.catalog
 	for _, ref := range drops {
 		reuse.touch(previous.catalog, definitions.Find(ref))
@@ -22,7 +23,13 @@ func Rebuild(previous *Graph, drops []ident.Ref, puts []ast.Definition, options 
 	for _, def := range puts {
 		reuse.touch(previous.catalog, definitions.Find(definitions.Ref(def)))
 		reuse.touch(previous.catalog, def)
+		reuse.changed[def] = true
 		definitions = definitions.With(def)
+	}
+	for _, ref := range drops {
+		for referrer := range definitions.Referrers(ref) {
+			reuse.changed[definitions.Find(referrer)] = true
+		}
 	}
 	c, all := newWhole(definitions, options)
 	c.reuse = reuse
@@ -36,6 +43,8 @@ type planReuse struct {
 	fingerprints map[fingerprintInput]Fingerprint
 	// touched has the tables and views that have changed, or whose readers have.
 	touched map[ident.Ref]bool
+	// changed has the new definitions, and those that name a dropped one.
+	changed map[ast.Definition]bool
 }
 
 // touch records that a definition is added or removed. def may be nil.
@@ -58,7 +67,7 @@ func (p *planReuse) touch(before catalog.Catalog, def ast.Definition) {
 
 // unchanged reports whether the earlier graph has the same definition.
 func (p *planReuse) unchanged(e *entry) bool {
-	return p.graph != nil && p.graph.catalog.Find(e.ref) == e.def
+	return p.graph != nil && !p.changed[e.def]
 }
 
 // schema returns the earlier plan of a schema, or nil.
@@ -95,7 +104,7 @@ func (p *planReuse) relay(e *entry, plan *Relay) *Relay {
 
 // node returns the earlier plan of an operator if it is valid in next, which has its relays, or else nil.
 func (p *planReuse) node(e *entry, next *Graph) *Node {
-	if ast.OwnerOf(e.def).Kind != ident.KindView || !p.unchanged(e) || p.touched[next.catalog.Declared(e.ref)] {
+	if ast.OwnerOf(e.def).Kind != ident.KindView || !p.unchanged(e) || p.touched[ast.OwnerOf(e.def).In(e.ref.Domain)] {
 		return nil
 	}
 	old := p.graph.Node(e.ref.Kind, e.ref.Name)
