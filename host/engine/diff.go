@@ -49,13 +49,21 @@ type diff struct {
 func (x *execution) diff(d *registry.Domain, graph *model.Graph) *diff {
 	t := x.current()
 	actions := make(map[ident.Ref]action)
+	plans := outline.PlansOf(graph)
+	shared := make(map[*model.Node]bool, len(plans))
+	for _, plan := range plans {
+		shared[plan] = true
+	}
 	for _, plan := range t.whole.Plans {
+		if shared[plan] {
+			continue
+		}
 		actions[plan.Ref] = remove
 		if ref, ok := graph.Counterpart(plan); ok && ref != plan.Ref {
 			actions[plan.Ref] = recreate // its new instance starts under the new name
 		}
 	}
-	for _, plan := range outline.PlansOf(graph) {
+	for _, plan := range plans {
 		ref, old := plan.Ref, t.whole.ByRef[plan.Ref]
 		switch def := d.Definitions.At(keyOf(ref)); {
 		case old == nil:
@@ -64,6 +72,7 @@ func (x *execution) diff(d *registry.Domain, graph *model.Graph) *diff {
 			actions[ref] = recreate
 		case def == nil || def.Created != t.whole.Created[ref]: // dropped and created again in skipped revisions
 			actions[ref] = recreate
+		case old == plan: // its relays are shared too
 		case old.Parallelism != plan.Parallelism || t.whole.TouchesRescaled(old, graph):
 			actions[ref] = recreate
 		case old.Fingerprint == plan.Fingerprint:

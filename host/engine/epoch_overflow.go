@@ -38,6 +38,9 @@ func (g *grouping) blockingOutputs(plan *model.Node) []ident.Name {
 // observers returns epoch.Group.Observers for the operators of a group. Subscriptions read a relay in the
 // shard that owns it.
 func (g *grouping) observers(plans []*model.Node) []ident.Shard {
+	if !g.domain.Split() {
+		return nil
+	}
 	var shards []ident.Shard
 	hasMember := make(map[ident.Shard]bool)
 	for _, plan := range plans {

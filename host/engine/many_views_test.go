@@ -4,9 +4,11 @@ package engine
 
 import (
 	"fmt"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
+	"weak"
 
 	"github.com/nervix-go/nervix/host/engine/graphcache"
 	"github.com/nervix-go/nervix/host/kernel/ident"
@@ -50,7 +52,7 @@ func TestUpkeepOmitsViewsWhileTheyAreIdle(t *testing.T) {
 		var schedule upkeepSchedule
 		var fullRounds int
 		for round := range upkeepsPerSample + upkeepsPerIdleVisit {
-			components, _ := schedule.next(x.current())
+			components, _ := schedule.next(x.current(), true)
 			if round >= upkeepsPerSample && len(components) == len(x.current().components) {
 				fullRounds++
 			}
@@ -79,6 +81,31 @@ func TestReusedDefinitionsGiveTheSameFingerprints(t *testing.T) {
 		}
 		if affected == 0 {
 			t.Error("no reused definition has a new fingerprint")
+		}
+	})
+}
+
+// Otherwise the memory would grow with the square of the number of views.
+func TestViewsDoNotRetainTheGraphOfTheirCreation(t *testing.T) {
+	bubble(t, func(n *node) {
+		n.runViews(1)
+		queries := []string{
+			"SELECT bed, count(*) AS n, max(bed) AS last, approx_count_distinct(bed) AS beds FROM outs GROUP BY bed",
+			"SELECT n, sum(n + 1) AS total, median(n) AS middle FROM v0 WHERE bed LIKE 'a%' GROUP BY n",
+			"SELECT a.bed, b.n FROM v0 a LEFT JOIN v0 b ON a.n = b.n AND a.bed < b.bed",
+			"SELECT bed, sum(n) OVER (ORDER BY bed) AS total FROM v0 ORDER BY n LIMIT 3",
+		}
+		var graphs []weak.Pointer[model.Graph]
+		for i, query := range append(queries, "FROM v0", "FROM v0") {
+			n.must(n.apply(n.plannedMutation(fmt.Sprintf("CREATE VIEW w%d AS %s", i, query))))
+			pass(time.Second)
+			graphs = append(graphs, weak.Make(n.e.execution(nodetest.Domain).current().graph))
+		}
+		runtime.GC()
+		for i, query := range queries {
+			if graphs[i].Value() != nil {
+				t.Errorf("the graph is retained after %s", query)
+			}
 		}
 	})
 }

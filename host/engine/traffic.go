@@ -37,7 +37,13 @@ type traffic struct {
 	domainAt  vtime.Logical
 	storesDue int // one for the latest rows, and one for the rates after traffic has ceased
 	depths    map[port]*depthHistory
+	// elapsed is the time of the last sample. quietSamples counts those since the last of all components.
+	elapsed      sampleTime
+	quietSamples int
 }
+
+// sampleTime is the physical and the domain time since the first sample of an execution.
+type sampleTime struct{ wall, domain time.Duration }
 
 // depthHistory records how full a relay has been.
 type depthHistory struct {
@@ -56,6 +62,7 @@ type edge struct {
 	lastRowNS int64
 	// wall and domain are the rates per second of physical time and of domain time.
 	wall, domain observe.Rate
+	sampledAt    sampleTime
 }
 
 // count brings rows up to date with the operator's counter, and reports whether they have changed.
@@ -196,24 +203,46 @@ func (x *execution) publish(next *topology, stored map[state.Edge]state.Traffic,
 	x.changedAt.Store(osclock.Mono().NS())
 }
 
-// sampleTraffic is called at every upkeep.
-func (x *execution) sampleTraffic(now vtime.Mono) {
+// sampleTraffic is called at every upkeep. It reports whether it has sampled the idle components.
+func (x *execution) sampleTraffic(now vtime.Mono) (sampledAll bool) {
 	h := &x.traffic
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.upkeeps++; h.upkeeps%upkeepsPerSample != 1 {
-		return
+		return false
 	}
+	wall, domain := h.advanceLocked(now, x.clock)
+	if x.isQuietLocked() {
+		x.sampleEdgesLocked(x.schedule.components, wall, domain)
+		return false
+	}
+	h.quietSamples = 0
 	for _, d := range h.depths {
 		if d.Due(now) {
 			d.Sample(d.relay.Depths(), now)
 		}
 	}
-	x.sampleEdgesLocked(h.advanceLocked(now, x.clock))
+	x.sampleEdgesLocked(x.current().components, wall, domain)
 	if h.storesDue > 0 && h.upkeeps/upkeepsPerSample%samplesPerStore == 1 {
 		h.storesDue--
 		x.storeTrafficLocked()
 	}
+	return true
+}
+
+// maxQuietSamples is the number of consecutive samples that may omit the idle components.
+const maxQuietSamples = 9
+
+// isQuietLocked reports whether a sample may omit the idle components. They get their rows from the others,
+// or from other shards. Only the upkeep may call it.
+func (x *execution) isQuietLocked() bool {
+	h, t := &x.traffic, x.current()
+	h.quietSamples++
+	quiet := x.schedule.topology == t && !t.domain.Split() && h.storesDue == 0 && h.quietSamples <= maxQuietSamples
+	for i := 0; quiet && i < len(x.schedule.components); i++ {
+		x.schedule.components[i].eachEdge(func(e *edge, counter uint64) { quiet = quiet && e.rows == e.offset+counter })
+	}
+	return quiet
 }
 
 // advanceLocked returns the physical and the domain time since the previous sample. Domain time does
@@ -233,10 +262,18 @@ func (h *traffic) advanceLocked(at vtime.Mono, domainClock *timekeeper.Handle) (
 	return wall, domain
 }
 
-func (x *execution) sampleEdgesLocked(wall, domain time.Duration) {
-	for _, c := range x.current().components {
+// sampleEdgesLocked samples some components. wall and domain have passed since its previous call.
+func (x *execution) sampleEdgesLocked(components []*component, wall, domain time.Duration) {
+	before := x.traffic.elapsed
+	x.traffic.elapsed = sampleTime{before.wall + wall, before.domain + domain}
+	for _, c := range components {
 		var rows uint64
 		c.eachEdge(func(e *edge, counter uint64) {
+			if omitted := before.wall - e.sampledAt.wall; omitted > 0 && e.sampledAt.wall > 0 { // it had no rows then
+				e.wall.Sample(e.rows, omitted)
+				e.domain.Sample(e.rows, before.domain-e.sampledAt.domain)
+			}
+			e.sampledAt = x.traffic.elapsed
 			if e.count(counter) {
 				x.traffic.storesDue = 2
 			}
@@ -283,7 +320,7 @@ func (x *execution) storeFinalTraffic() {
 	}
 	x.traffic.mu.Lock()
 	defer x.traffic.mu.Unlock()
-	x.sampleEdgesLocked(0, 0)
+	x.sampleEdgesLocked(x.current().components, 0, 0)
 	x.storeTrafficLocked()
 }
 

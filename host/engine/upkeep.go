@@ -23,8 +23,8 @@ func (x *execution) upkeep() {
 		return
 	}
 	now, t := osclock.Mono(), x.current()
-	x.sampleTraffic(now)
-	components, relays := x.schedule.next(t)
+	sampledAll := x.sampleTraffic(now)
+	components, relays := x.schedule.next(t, sampledAll)
 	x.tickHub(relays, now)
 	x.epochs.Tick()
 	x.epochs.checkOverflow(relays, now)
@@ -56,22 +56,21 @@ const (
 // upkeepSchedule chooses what each round of the upkeep visits. Only that goroutine uses it.
 type upkeepSchedule struct {
 	topology *topology
-	rounds   int // since the topology has changed
+	rounds   int
 	// components and relays have those that were not idle at the last check.
 	components []*component
 	relays     map[port]*buffer
 }
 
-// next returns the parts of the current topology to visit in a round.
-func (s *upkeepSchedule) next(t *topology) ([]*component, map[port]*buffer) {
-	if s.topology != t {
-		*s = upkeepSchedule{topology: t, components: t.components, relays: t.relays}
-	}
+// next returns the parts of the current topology to visit in a round. sampledAll means that other
+// components may be idle now.
+func (s *upkeepSchedule) next(t *topology, sampledAll bool) ([]*component, map[port]*buffer) {
 	s.rounds++
 	if len(t.components) < minScheduledComponents {
+		*s = upkeepSchedule{}
 		return t.components, t.relays
 	}
-	if s.rounds%upkeepsPerSample == 0 {
+	if sampledAll || s.topology != t {
 		s.findActive(t)
 	}
 	if s.rounds%upkeepsPerIdleVisit == 0 {
@@ -81,6 +80,7 @@ func (s *upkeepSchedule) next(t *topology) ([]*component, map[port]*buffer) {
 }
 
 func (s *upkeepSchedule) findActive(t *topology) {
+	s.topology = t
 	s.components = slices.DeleteFunc(slices.Clone(t.components), (*component).idle)
 	s.relays = make(map[port]*buffer)
 	for p, r := range t.relays {

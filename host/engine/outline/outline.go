@@ -31,10 +31,11 @@ type Outline struct {
 
 // New returns the outline of a graph. d supplies the revision that created each operator.
 func New(graph *model.Graph, d *registry.Domain) *Outline {
+	nodes, relays := len(graph.Nodes), len(graph.Relays)
 	o := &Outline{
-		Graph: graph, Plans: PlansOf(graph), ByRef: make(map[ident.Ref]*model.Node),
-		Created: make(map[ident.Ref]ident.Revision), Outputs: make(map[*model.Node][]ident.Name),
-		Readers: make(map[ident.Name][]*model.Node), Writers: make(map[ident.Name][]*model.Node),
+		Graph: graph, Plans: PlansOf(graph), ByRef: make(map[ident.Ref]*model.Node, nodes),
+		Created: make(map[ident.Ref]ident.Revision, nodes), Outputs: make(map[*model.Node][]ident.Name, nodes),
+		Readers: make(map[ident.Name][]*model.Node, relays), Writers: make(map[ident.Name][]*model.Node, relays),
 	}
 	for _, plan := range o.Plans {
 		o.ByRef[plan.Ref] = plan

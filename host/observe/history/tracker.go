@@ -159,7 +159,11 @@ func (r *round) addShards(node ident.Node, before, now *Report) {
 
 // addRates adds a subtask to the series of its operator, its relays, its table or view, and its domain.
 func (r *round) addRates(domain Subject, before, now describe.OperatorSample, elapsed time.Duration) {
-	add := func(subject Subject, metric Metric, value float64) { r.values[seriesKey{subject, metric}] += value }
+	add := func(subject Subject, metric Metric, value float64) {
+		if value != 0 {
+			r.values[seriesKey{subject, metric}] += value
+		}
+	}
 	operator := domain.object(now.Ref.Kind, now.Ref.Name)
 	declared := domain.object(now.Declared.Kind, now.Declared.Name)
 	totals := []Subject{domain} // the subjects that contain the operator
