@@ -4,10 +4,12 @@ package incremental
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/nervix-go/nervix/test/kit/nodes"
+	"github.com/nervix-go/nervix/test/kit/usage"
 )
 
 // runManyViews measures how the cost of a commit, and of doing nothing, grows with the number of views.
@@ -25,12 +27,14 @@ func (r *run) runManyViews() {
 		r.query(fmt.Sprint("SELECT * FROM v", created))
 	}
 
-	for _, count := range []int{1, *views} {
+	counts := slices.DeleteFunc([]int{1, 10, 20, 100}, func(count int) bool { return count >= *views })
+	for _, count := range append(counts, *views) {
 		name := fmt.Sprintf("views=%d: ", count)
-		if created < count-1 {
-			createViews(count - 1)
+		timed := min(count-created, 5)
+		for created < count-timed {
+			createViews(min(created+100, count-timed))
 		}
-		r.measure(name+"create the last", 1, func() { createViews(count) })
+		r.measure(name+"create one of the last", timed, func() { createViews(created + 1) })
 		r.measure(name+"insert under them", *repeats, func() {
 			sales++
 			r.query(fmt.Sprintf("INSERT INTO sales VALUES (%d, 1, 1)", sales))
@@ -39,7 +43,9 @@ func (r *run) runManyViews() {
 			logins++
 			r.query(fmt.Sprintf("INSERT INTO logins VALUES (%d)", logins))
 		})
-		r.measure(name+"idle for a second", 5, func() { time.Sleep(time.Second) })
 		nodes.Equal(r.b, r.query(fmt.Sprint("SELECT total FROM v", count)), fmt.Sprint(sales*(1+count)))
 	}
+	time.Sleep(30 * time.Second) // until the store has merged the last commits
+	r.measure("idle for a second", 30, func() { time.Sleep(time.Second) })
+	r.b.ReportMetric(float64(usage.OfProcesses(r.processes()...).ResidentBytes>>20), r.name+"-MiB")
 }

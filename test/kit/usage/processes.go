@@ -18,6 +18,8 @@ type Totals struct {
 	CPU time.Duration
 	// WrittenBytes counts the writes to disks. It omits processes that the caller may not inspect.
 	WrittenBytes int64
+	// ResidentBytes is the memory that they use now.
+	ResidentBytes int64
 }
 
 // OfProcesses returns the usage of processes and their children, including those that have exited.
@@ -31,13 +33,15 @@ func OfProcesses(pids ...int) (sum Totals) {
 	for _, dir := range dirs {
 		content, _ := os.ReadFile(dir + "/stat")
 		stat := strings.Fields(string(content))
-		if len(stat) < 17 || !listed(stat[0]) && !listed(stat[3]) {
+		if len(stat) < 24 || !listed(stat[0]) && !listed(stat[3]) {
 			continue
 		}
 		for _, field := range stat[13:17] {
 			ticks, _ := strconv.Atoi(field)
 			sum.CPU += time.Duration(ticks) * 10 * time.Millisecond
 		}
+		pages, _ := strconv.Atoi(stat[23])
+		sum.ResidentBytes += int64(pages * os.Getpagesize())
 
 		content, _ = os.ReadFile(dir + "/io")
 		_, rest, _ := strings.Cut(string(content), "\nwrite_bytes:")
