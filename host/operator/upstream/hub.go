@@ -72,6 +72,7 @@ type Feeds struct {
 type listener struct {
 	operator ident.Ref
 	notify   func()
+	view     *view
 }
 
 var emptyState hubState
@@ -97,7 +98,10 @@ func (h *Hub) edit(f func(*hubState)) {
 func (h *Hub) change(f func(*hubState)) {
 	h.edit(f)
 	for _, listeners := range h.current().listeners {
-		notifyAll(listeners)
+		for _, l := range listeners {
+			l.view.resolved.Store(nil) // an idle operator would retain the previous graph
+			l.notify()
+		}
 	}
 }
 
@@ -369,7 +373,7 @@ func (v *view) LapsePending() bool {
 }
 
 func (v *view) Notify(f func()) (stop func()) {
-	l := &listener{v.operator.Ref, f}
+	l := &listener{v.operator.Ref, f, v}
 	v.hub.edit(func(s *hubState) {
 		s.listeners = with(s.listeners, l.operator, append(slices.Clip(s.listeners[l.operator]), l))
 	})
