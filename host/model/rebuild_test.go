@@ -7,7 +7,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/nspltest"
 	"github.com/nervix-go/nervix/host/sql"
@@ -52,5 +54,40 @@ func TestRebuild(t *testing.T) {
 			}
 		}
 		graph = got
+	}
+}
+
+func TestSerialOutlivesTheTableThatRecordsIt(t *testing.T) {
+	definitions := catalog.New("farm", nil)
+	apply := func(text string) *model.Candidate {
+		c, faults := model.CheckChanges(definitions, nspltest.Parse[ast.Statement](t, text), model.CompileSQL(sql.Compiler()))
+		if len(faults) > 0 {
+			t.Fatal(faults)
+		}
+		definitions = c.Catalog
+		return c
+	}
+	for _, name := range strings.Fields("a b c d e f") {
+		apply("CREATE TABLE " + name + " (k BIGINT PRIMARY KEY)")
+	}
+	last := 0
+	for _, change := range []string{
+		"DROP TABLE a", "ALTER TABLE b ADD COLUMN v BIGINT", "ALTER TABLE b RENAME TO x; DROP TABLE x",
+		"DROP TABLE c; ALTER TABLE d RENAME TO c", "DROP TABLE c",
+	} {
+		for _, put := range apply("CREATE VIEW v AS SELECT count(*) AS n FROM e").Puts {
+			if put.Ref.Name == "f" {
+				t.Error("a view has changed every table")
+			}
+			if put.Ref.Kind == ident.KindView {
+				serial := put.Definition.Head().Compiled.Serial
+				if serial <= last {
+					t.Errorf("before %s: serial %d follows %d", change, serial, last)
+				}
+				last = serial
+			}
+		}
+		apply("DROP VIEW v")
+		apply(change)
 	}
 }

@@ -99,9 +99,9 @@ func takesSnapshot(def ast.Definition) bool {
 		source.Form.HasSourceOption(bundled.SnapshotOption)
 }
 
-// recordSerial raises ast.Compiled.LastSerial if the changes have used a new serial.
+// recordSerial keeps the highest serial so far in the ast.Compiled.LastSerial of one table.
 func (c *candidate) recordSerial() {
-	last := 0
+	last, changesTable := 0, false
 	for ref := range c.sql.outcomes {
 		last = max(last, astutil.CompiledOf(c.now.Find(ref)).Serial)
 	}
@@ -109,13 +109,24 @@ func (c *candidate) recordSerial() {
 		if pending := generations.PendingOf(c.now.Find(ref)); pending != nil {
 			last = max(last, pending.Compiled.Serial)
 		}
+		changesTable = changesTable || ref.Kind == ident.KindTable
+	}
+	if changesTable { // the one with the record may be gone
+		for table := range c.base.OfKind(ident.KindTable) {
+			last = max(last, astutil.CompiledOf(table).LastSerial)
+		}
 	}
 	if last == 0 {
 		return
 	}
 	for table := range c.now.OfKind(ident.KindTable) {
+		if astutil.CompiledOf(table).LastSerial >= last {
+			return
+		}
+	}
+	for table := range c.now.OfKind(ident.KindTable) {
 		ref, compiled := c.now.Ref(table), astutil.CompiledOf(table)
-		if ast.AsKeyedTable(table) == nil || table.Head().Compiled == nil || compiled.LastSerial >= last {
+		if ast.AsKeyedTable(table) == nil || table.Head().Compiled == nil {
 			continue
 		}
 		compiled.LastSerial = last
@@ -123,6 +134,7 @@ func (c *candidate) recordSerial() {
 		if _, touched := c.touched[ref]; !touched {
 			c.touched[ref] = len(c.changes) - 1
 		}
+		return
 	}
 }
 

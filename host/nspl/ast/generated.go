@@ -64,7 +64,7 @@ type Compiled struct {
 	// FirstRead is the start of the domain, counted from 1, in which a table first has a reader, or 0.
 	FirstRead uint64 `json:"first_read,omitempty"`
 	// Serial identifies the change that began this generation of a table with a key, or of a view that reads
-	// stored rows. Unlike Generation, it is higher after a drop. LastSerial, in each such table, is the highest
+	// stored rows. Unlike Generation, it is higher after a drop. LastSerial, in some such table, is the highest
 	// so far.
 	Serial     int `json:"serial,omitempty"`
 	LastSerial int `json:"last_serial,omitempty"`
