@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/nervix-go/nervix/internal/soak"
 	"github.com/nervix-go/nervix/test/kit/nodes"
 )
 
@@ -63,6 +64,9 @@ func TestLongKeysAndRows(t *testing.T) {
 		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
+			if c.name == "branches" || c.name == "correlator" {
+				soak.Only(t, "stores each long key several times")
+			}
 			session := s.domain(t, c.name)
 			session.Script("CREATE SCHEMA s (id I64, t STRING); CREATE RELAY failures SCHEMA s UNBRANCHED", c.program,
 				fmt.Sprintf("CREATE EMITTER e FROM o TO FILE '%s.out' ENCODE JSON", c.name),
