@@ -13,6 +13,8 @@ import (
 const (
 	// targetApplyTime is how long the rows of one applyLimit should take to be applied.
 	targetApplyTime = time.Second
+	// maxEstimateAge ends an estimate, because the rows after a pause may cost more than those before it.
+	maxEstimateAge = 3 * targetApplyTime
 	// maxLimitGrowth is the greatest factor by which one measurement raises an applyLimit.
 	maxLimitGrowth = 8
 )
@@ -36,6 +38,9 @@ func (a *applyLimit) reached() bool { return a.rows >= a.limit() }
 
 func (a *applyLimit) routed(rows int, now vtime.Mono) {
 	if a.rows == 0 {
+		if now.Sub(a.startedAt) > maxEstimateAge {
+			a.estimate = 0
+		}
 		a.startedAt = now
 	}
 	a.rows += rows
