@@ -169,7 +169,7 @@ func (c *callback) finish(m *machine, s *stateful.Step, k *key) bool {
 	g.callbacks++
 	g.memory = c.answer.Memory
 	if c.err == nil {
-		c.err = m.addTimeouts(k, c)
+		c.err = m.addTimeouts(s.State, k, c)
 	}
 	if c.err == nil && c.seenRows > 0 && (c.emits || len(c.answer.Timeouts) > 0 || c.changesState(s, k)) {
 		g.recounted += uint64(c.seenRows)

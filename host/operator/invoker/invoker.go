@@ -187,6 +187,7 @@ func (m *machine) Finish(s *stateful.Step) {
 		m.recovered, m.startedAt = true, s.Now.NS()
 		m.recoverKeys(s)
 		m.changes.recover(s.State)
+		m.reordered = storedReordered(s.State)
 	}
 	if m.conditions.EpochComplete {
 		m.changes.seal(s.State)

@@ -151,6 +151,8 @@ func TestReorderedTimeoutsAreCounted(t *testing.T) {
 	require.Equal(t, f.Op.ReorderedTimers(), 0)
 	f.SetNow(2*minute - 1)
 	require.Equal(t, f.Op.ReorderedTimers(), 1)
+	f.Restart(2)
+	require.Equal(t, f.Op.ReorderedTimers(), 1)
 
 	// Both timeouts of this guest are periodic. The heartbeat is overtaken, but overtakes nothing.
 	f = start(t, tallyguest.Config(t, 3))

@@ -140,10 +140,26 @@ func (m *machine) addRequests(g *instance, op protocol.Op, answer protocol.Answe
 	}
 }
 
+// reorderedKey, in tableChangeCounters, has a key group's part of RunnerStatus.ReorderedTimers.
+var reorderedKey = []byte{1}
+
+func storedReordered(state keyed.State) (count uint64) {
+	for group := range keyed.Groups {
+		if value, ok := state.Get(keyed.Shared(uint8(group)), tableChangeCounters, reorderedKey); ok {
+			count += uint64(stateful.Word(value, 0))
+		}
+	}
+	return count
+}
+
 // addTimeouts schedules the timeouts that a guest has requested in a callback.
-func (m *machine) addTimeouts(k *key, c *callback) error {
-	g := k.guest
+func (m *machine) addTimeouts(state keyed.State, k *key, c *callback) error {
+	g, before := k.guest, m.reordered
 	m.addRequests(g, c.op, c.answer, c.at, c.now.NS())
+	if m.reordered > before {
+		value, _ := state.Update(keyed.Shared(k.branch.Group()), tableChangeCounters, reorderedKey, stateful.WordSize)
+		stateful.PutWord(value, 0, stateful.Word(value, 0)+int64(m.reordered-before))
+	}
 	limit := max(minTimeoutLimit, m.config.Plan.MaxMemory/bytesPerTimeout)
 	if uint64(len(g.timeouts)) > limit {
 		return fault.New(fault.WasmOutput, "invoker", ident.Ref{}, fmt.Sprintf(

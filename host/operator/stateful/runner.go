@@ -57,8 +57,7 @@ type RunnerStatus struct {
 	Blocked error
 	// LastFailure is zero if the user's code has not failed.
 	LastFailure RunnerFailure
-	// ReorderedTimers counts the timers that others have overtaken, because a late timer set them. It is
-	// not stored.
+	// ReorderedTimers counts the timers that others have overtaken, because a late timer set them.
 	ReorderedTimers uint64
 }
 
