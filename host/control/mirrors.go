@@ -3,7 +3,6 @@
 package control
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -231,7 +230,9 @@ func (ld *Leader) planRefresh(h call, commit refreshCommitter) (done bool, errs 
 	var inspection *verifier.Inspection
 	if len(errs) == 0 && ld.verifier != nil {
 		inspection = ld.verifier.BeginInspection()
-		plan, errs = ld.postponeOverwrites(inspection, h, d, plan)
+		if ld.findOccupiedColumns(inspection, h.stmt.(*ast.RefreshMirror), plan) {
+			plan, errs = ld.preflight.Change(d, h.user, h.stmt)
+		}
 	}
 	if len(errs) > 0 || isNoOp(plan) {
 		return len(errs) == 0, errs
@@ -252,49 +253,17 @@ func (ld *Leader) planRefresh(h call, commit refreshCommitter) (done bool, errs 
 	return done, errs
 }
 
-// postponeOverwrites returns a plan that leaves a table's change pending if it may overwrite values
-// in its target. It adds those tables to the Occupied of the statement.
-func (ld *Leader) postponeOverwrites(
-	inspection *verifier.Inspection, h call, d *registry.Domain, plan planner.Step,
-) (planner.Step, fault.Diagnostics) {
-	stmt := h.stmt.(*ast.RefreshMirror)
-	unread := ld.findOccupiedColumns(inspection, stmt, plan)
-	if len(stmt.Occupied) == 0 {
-		return plan, nil
-	}
-	plan, errs := ld.preflight.Change(d, h.user, stmt)
-	if len(errs) > 0 || len(unread) == 0 {
-		return plan, errs
-	}
-
-	// Only an Obstacle can say that a target was not read. It would postpone the changes of the other
-	// tables too, so those are applied first, and the next refresh records it.
-	for _, put := range plan.Change.Puts {
-		if put.Ref.Kind == ident.KindTable {
-			return plan, nil
-		}
-	}
-	explained := *stmt
-	explained.Obstacle = cmp.Or(stmt.Obstacle, "its copy cannot be read to check for values in the new columns; "+
-		"this is retried, and ALTER MIRROR with REFRESH skips the check")
-	explained.Occupied = maps.Clone(stmt.Occupied)
-	for _, table := range unread {
-		delete(explained.Occupied, table)
-	}
-	return ld.preflight.Change(d, h.user, &explained)
-}
-
 // findOccupiedColumns adds to stmt.Occupied the columns whose values a plan may overwrite in their
-// target. It returns the tables that it has added only because their target cannot be read.
+// target, and reports whether there are any.
 func (ld *Leader) findOccupiedColumns(
 	inspection *verifier.Inspection, stmt *ast.RefreshMirror, plan planner.Step,
-) (unread []ident.Name) {
+) (found bool) {
 	for _, put := range plan.Change.Puts {
 		old, isTable := plan.Before.Catalog.Find(put.Ref).(*ast.CreateTable)
 		if !isTable || old.MemberOf == "" {
 			continue
 		}
-		column, err := inspection.OccupiedColumn(ld.ctx, put.Ref, put.Definition.Head().Inferred)
+		column := inspection.OccupiedColumn(ld.ctx, put.Ref, put.Definition.Head().Inferred)
 		if column == "" {
 			continue
 		}
@@ -302,11 +271,9 @@ func (ld *Leader) findOccupiedColumns(
 			stmt.Occupied = map[ident.Name]string{}
 		}
 		stmt.Occupied[put.Ref.Name] = column
-		if err != nil {
-			unread = append(unread, put.Ref.Name)
-		}
+		found = true
 	}
-	return unread
+	return found
 }
 
 // A table that follows a renamed or retyped column is reset, and then sends no deletes for the rows

@@ -21,8 +21,20 @@ var errOccupied = errors.New("the column has a value")
 // A user may prepare the target for a migration. So a column does not count if it is blank, or
 // if the target has renamed it just as the source has.
 //
-// If the target cannot be read, it returns the error and a column that may have values.
-func (v *Inspection) OccupiedColumn(ctx context.Context, ref ident.Ref, next *descriptor.SourceTable) (string, error) {
+// A target that fails must not stop the stored table, so the previous result applies then. But a
+// column that is known to exist counts until its rows have been read.
+func (v *Inspection) OccupiedColumn(ctx context.Context, ref ident.Ref, next *descriptor.SourceTable) string {
+	state := v.stateOf(ref)
+	column, err := v.findOccupied(ctx, ref, next)
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if err == nil || column != "" {
+		state.occupied = column
+	}
+	return state.occupied
+}
+
+func (v *Inspection) findOccupied(ctx context.Context, ref ident.Ref, next *descriptor.SourceTable) (string, error) {
 	t, err := v.resolve(ref)
 	if err != nil || t.emitter == nil || next.History.Replacement.Filling() {
 		return "", err
@@ -36,7 +48,7 @@ func (v *Inspection) OccupiedColumn(ctx context.Context, ref ident.Ref, next *de
 	}
 	page, err := t.probe(ctx, 0, &v.catalogWait)
 	if err != nil {
-		return added[0].Name, err
+		return "", err
 	}
 
 	// Rows are read only for the columns that the target has already.

@@ -82,7 +82,7 @@ func (r *refresh) remedy(effect string) string {
 	return "; ALTER MIRROR " + string(r.mirror.DefName()) + " REFRESH " + effect
 }
 
-// resetRemedy says how to apply a change that resets a table with readers. REFRESH fails while one of
+// resetRemedy explains how to apply a change that resets a table with readers. REFRESH fails while one of
 // them does not fit the new columns, and it cannot be corrected before those exist.
 func (r *refresh) resetRemedy(table *ast.CreateTable) string {
 	_, errs := r.validator.TryReplace(table)

@@ -85,7 +85,7 @@ func (m *machine) insertTimeout(g *instance, t timeout) {
 	m.usesTimeouts = true
 }
 
-// loadTimeouts gives a new instance the stored timeouts whose handles are below a limit.
+// loadTimeouts adds to a new instance the stored timeouts whose handles are below a limit.
 func (m *machine) loadTimeouts(s *stateful.Step, k *key, below uint64) {
 	if !k.point.timed || below == 0 {
 		return

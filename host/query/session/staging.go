@@ -54,7 +54,7 @@ func (s *session) createStaged(ctx context.Context, table ast.CreateTable) (iden
 	return table.DefName(), nil
 }
 
-// stageTable gives a table of the draft a place for its rows.
+// stageTable creates the storage for a table of the draft.
 func (s *session) stageTable(ctx context.Context, draft *ddl.Draft, table *ast.CreateTable) error {
 	if !s.isPostgres() && s.prefersEarlyCommit(draft, table) {
 		if committed, err := s.tryEarlyCommit(ctx); committed || err != nil {

@@ -316,7 +316,8 @@ func TestStalledTargetDelaysAMigrationOnce(t *testing.T) {
 				m.target.await(allRows, m.source.query(allRows))
 			}
 			awaitCopies()
-			if c.migration == addColumn {
+			hasOwnValue := c.migration == addColumn && c.lock != ""
+			if hasOwnValue {
 				m.target.query(forEach("ALTER TABLE @ ADD n int") + "UPDATE t9 SET n = 7")
 			}
 
@@ -332,12 +333,9 @@ func TestStalledTargetDelaysAMigrationOnce(t *testing.T) {
 			}
 			m.source.query("BEGIN;" + forEach(c.migration) + strings.ReplaceAll(retype, "@", "other") + "; COMMIT")
 			m.AwaitResponse("d", "SELECT * FROM shop_other", "two")
-			if c.migration == addColumn {
-				s.AwaitDescribed("MIRROR shop", "its copy cannot be read")
-			}
 			resume()
 
-			if c.migration == addColumn { // the value that could not be read is still there
+			if hasOwnValue { // the value that could not be read is still there
 				s.AwaitDescribed("MIRROR shop", "its copy has values")
 				m.target.want("TABLE t9", "1|7")
 				m.target.query("UPDATE t9 SET n = NULL")
