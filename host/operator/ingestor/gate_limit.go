@@ -13,7 +13,7 @@ import (
 const (
 	// targetApplyTime is how long the rows of one applyLimit should take to be applied.
 	targetApplyTime = time.Second
-	// maxEstimateAge ends an estimate, because the rows after a pause may cost more than those before it.
+	// maxEstimateAge ends an estimate, because the rows of the next backlog may cost more.
 	maxEstimateAge = 3 * targetApplyTime
 	// maxLimitGrowth is the greatest factor by which one measurement raises an applyLimit.
 	maxLimitGrowth = 8
@@ -27,7 +27,8 @@ const (
 // limit. It is a pure state machine, whose zero value allows one group of rows.
 type applyLimit struct {
 	// estimate is the number of rows that can be applied in targetApplyTime.
-	estimate int
+	estimate   int
+	measuredAt vtime.Mono
 	// rows counts those routed from startedAt on, when no others were unapplied.
 	rows      int
 	startedAt vtime.Mono
@@ -38,7 +39,7 @@ func (a *applyLimit) reached() bool { return a.rows >= a.limit() }
 
 func (a *applyLimit) routed(rows int, now vtime.Mono) {
 	if a.rows == 0 {
-		if now.Sub(a.startedAt) > maxEstimateAge {
+		if now.Sub(a.measuredAt) > maxEstimateAge {
 			a.estimate = 0
 		}
 		a.startedAt = now
@@ -52,6 +53,7 @@ func (a *applyLimit) applied(now vtime.Mono) {
 	if a.reached() || a.rows > 0 && elapsed > targetApplyTime {
 		fitting := float64(a.rows) * float64(targetApplyTime) / float64(elapsed)
 		a.estimate = int(min(fitting, float64(maxLimitGrowth*a.limit())))
+		a.measuredAt = now
 	}
 	a.rows = 0
 }

@@ -117,7 +117,8 @@ var gateScripts = map[string]string{
 	"an epoch does not wait for the backlog of guests": `
 		guests; groups 3; open; routedgroups 1; shut; apply; report done; routedgroups 0; open; routedgroups 2`,
 	"guests start slowly after a pause": `
-		guests; open; groups 1; routedgroups 1; apply; wait 4s; groups 3; routedgroups 1`,
+		guests; open; groups 1; routedgroups 1; apply; wait 2s; send 101; routed 101; apply; wait 2s
+		groups 3; routedgroups 1`,
 	"other operators get the whole backlog": `
 		open; groups 3; routedgroups 3`,
 	"a snapshot does not wait for guests": `
