@@ -33,7 +33,9 @@ type Binder struct {
 // New returns a binder for the objects of env.Catalog, which may be nil.
 func New(ctx *plan.Context, env sqlapi.Environment) *Binder {
 	ctx.SignedZeros = env.Dialect.Postgres
-	return &Binder{Builder: scalar.New(ctx, env), env: env}
+	b := &Binder{Builder: scalar.New(ctx, env), env: env}
+	ctx.TextOfEquals = b.DistinguishingText
+	return b
 }
 
 // Query binds a query, including the order of its result.

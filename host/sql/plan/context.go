@@ -39,6 +39,8 @@ const WithinHint = "declare a WATERMARK, and keep the rows append-only; " +
 type Context struct {
 	// SignedZeros means that a plan must not substitute the float 0 for -0, although they compare as equal.
 	SignedZeros bool
+	// TextOfEquals is scalar.Builder.DistinguishingText.
+	TextOfEquals func(*Expr) *Expr
 
 	Warnings fault.Diagnostics
 	// TableBytes returns the size of a table, or 0 if that is unknown. It may be nil.

@@ -33,8 +33,11 @@ func (c correlation) joinDomain(input, subquery plan.Node, joinType ast.JoinType
 	// outer values too.
 	columns := c.List(c.outer)
 	for _, column := range columns {
-		if column.Type.Scalar == types.Interval || c.SignedZeros && column.Type.Scalar.Float() {
-			text := c.Define(column.Name, plan.Operation(plan.OpCast, plan.TypeOf(types.String), plan.Read(column)))
+		if column.Type.Scalar != types.Interval && !c.SignedZeros {
+			continue
+		}
+		if value := c.TextOfEquals(plan.Read(column)); value != nil {
+			text := c.Define(column.Name, value)
 			input = &plan.Project{Input: input, Columns: []plan.Definition{text}}
 			columns = append(columns, text.Column)
 		}

@@ -3,6 +3,7 @@
 package scalar
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/nervix-go/nervix/host/expr"
@@ -149,6 +150,20 @@ func (b *Builder) nestedText(x *plan.Expr) *plan.Expr {
 			return text
 		}
 		return b.SafeCall("sql_quote_part", text)
+	}))
+}
+
+// DistinguishingText returns a text that differs between equal values that are not identical, such as 0 and -0,
+// or 1 month and 30 days. It returns nil if the type of x has no such values.
+func (b *Builder) DistinguishingText(x *plan.Expr) *plan.Expr {
+	switch {
+	case x.Type.Scalar.Float(), x.Is(types.Interval):
+		return plan.Operation(plan.OpCast, plan.TypeOf(types.String), x)
+	case !x.Type.IsNested(), !x.Type.Has(types.F32, types.F64, types.Interval):
+		return nil
+	}
+	return b.SafeCall("sql_nested_to_text", b.mapParts(x, func(part *plan.Expr, _ int) *plan.Expr {
+		return cmp.Or(b.DistinguishingText(part), plan.String(""))
 	}))
 }
 

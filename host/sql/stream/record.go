@@ -7,7 +7,6 @@ import (
 	"strconv"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
-	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/sql/plan"
 )
@@ -80,8 +79,8 @@ func (r *record) distinguishEqualValues() {
 		return
 	}
 	for i, f := range r.fields {
-		if (f.Type.Scalar.Float() || f.Type.Scalar == types.Interval) && !r.resolved[i].IsVolatile() {
-			r.field(plan.Operation(plan.OpCast, plan.TypeOf(types.String), f.Value))
+		if text := r.g.scalar.DistinguishingText(f.Value); text != nil && !r.resolved[i].IsVolatile() {
+			r.field(text)
 		}
 	}
 }

@@ -49,12 +49,15 @@ CREATE VIEW keyless AS SELECT f, r FROM zeros
 CREATE VIEW listed AS SELECT ARRAY[f, r] AS a FROM zeros
 CREATE VIEW lagged AS SELECT id, lag(f) OVER (ORDER BY id) AS f, lag(p) OVER (ORDER BY id) AS p FROM zeros
 CREATE VIEW earliest AS SELECT f FROM (SELECT f FROM zeros ORDER BY id LIMIT 2) q
+CREATE VIEW arrays AS SELECT id, lag(ARRAY[f]) OVER (ORDER BY id) AS f, lag(ARRAY[p]) OVER (ORDER BY id) AS p FROM zeros
 INSERT INTO zeros VALUES (1, '0', '-0', '1 mon'), (2, '-0', '0', '1 mon'), (3, '0', '0', NULL), (4, 'NaN', NULL, NULL)
 SELECT f::text, r::text FROM keyless WHERE f = '0' AND r = '-0' ORDER BY 1, 2
 SELECT a[1]::text, a[2]::text FROM listed ORDER BY 1, 2
 SELECT (SELECT max(b.id::text || a.f::text) FROM zeros b WHERE b.r >= a.f) FROM zeros a ORDER BY id
+SELECT (SELECT max(b.id::text || a[1]::text) FROM zeros b WHERE b.r >= a[1]) FROM listed ORDER BY 1
 UPDATE zeros SET f = -f, p = '30 days' WHERE id = 1
 DELETE FROM zeros WHERE id = 3
 SELECT f::text, r::text FROM keyless ORDER BY 1, 2
 SELECT id, f::text, p::text FROM lagged ORDER BY id
 SELECT f::text FROM earliest ORDER BY 1
+SELECT id, f[1]::text, p[1]::text FROM arrays ORDER BY id
