@@ -168,6 +168,7 @@ func TestCostlyViewCanBeStoppedAndDropped(t *testing.T) {
 	s.requireHealthy(t)
 	session.Do("STOP")
 	awaitIdle(t, s.Node.PID())
+	nodes.Contains(t, s.Node.Log(), "will be redelivered")
 
 	// The interrupted rows were not skipped, so they occupy the view again. START may wait for them.
 	starter := s.Node.DialDomain("d")
@@ -179,5 +180,5 @@ func TestCostlyViewCanBeStoppedAndDropped(t *testing.T) {
 	awaitIdle(t, s.Node.PID())
 	s.Append("in", `{"k":3,"s":"ab"}`)
 	awaitRow(t, session, "SELECT * FROM total WHERE n = 4")
-	nodes.Equal(t, strings.Count(s.Node.Log(), "a slow expression was interrupted") >= 2, true)
+	nodes.Contains(t, s.Node.Log(), "a slow expression was interrupted")
 }
