@@ -38,13 +38,15 @@ def cpu_seconds(pid: int) -> float:
 class Server:
     """A server or local cluster with an empty data directory below the current directory."""
 
-    def __init__(self, nervixd: Path, nodes: int) -> None:
+    def __init__(self, nervixd: Path, nodes: int, postgres: bool) -> None:
         self.client = nervixd.with_name("nervix")
         self.data = Path.cwd() / "data"
         self.log = Path.cwd() / "server.log"
         shutil.rmtree(self.data, ignore_errors=True)
         command = [str(nervixd), "serve", "--data", str(self.data), "--nodes", str(nodes)]
         command += [f"--{name}-listen=127.0.0.1:0" for name in ("session", "http", "admin")]
+        if postgres:
+            command += ["--postgres-listen=127.0.0.1:0"]
         if nodes > 1:
             command += ["--link-listen=127.0.0.1:0", "--failure-timeout=4s"]
         with open(self.log, "wb") as messages:
@@ -54,6 +56,12 @@ class Server:
         """Runs statements with the nervix command, and returns its output."""
         command = [str(self.client), "--context", str(self.data / "context.json"), *flags, "-f", "-"]
         return subprocess.run(command, input=script, stdout=subprocess.PIPE, text=True, check=True).stdout
+
+    def postgres_options(self) -> str:
+        """Returns the connection string for the PostgreSQL port of a single server."""
+        *_, user, password = (self.data / "pgpass").read_text().splitlines()[-1].split(":")
+        port = self.log.read_text().partition(" postgres=127.0.0.1:")[2].split()[0]
+        return f"host=127.0.0.1 port={port} user={user} password={password} sslmode=disable"
 
     def wait(self, what: str, done: Callable[[], object], interval: float = 0.005) -> None:
         """Calls done every interval seconds until it returns a true value."""
@@ -65,9 +73,9 @@ class Server:
 
 
 @contextmanager
-def serve(nervixd: Path, nodes: int = 1) -> Iterator[Server]:
+def serve(nervixd: Path, nodes: int = 1, postgres: bool = False) -> Iterator[Server]:
     """Yields a Server that is ready, and stops it afterwards."""
-    server = Server(nervixd, nodes)
+    server = Server(nervixd, nodes, postgres)
     ready = "nervixd cluster ready" if nodes > 1 else "nervixd ready"
     try:
         server.wait("the server", lambda: ready in server.log.read_text())

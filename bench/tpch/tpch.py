@@ -8,13 +8,16 @@ server, and changes its largest table. docs/reference/operations/benchmarks.md d
 import argparse
 import os
 import re
+import shutil
 import statistics
 import sys
 import time
 from pathlib import Path
 
 import duckdb
+import psycopg
 from duckdb import DuckDBPyConnection as Database
+from psycopg import Connection
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "jobs"))
 sys.dont_write_bytecode = True
@@ -40,6 +43,7 @@ OTHER_QUERIES = {
 BATCH_INSERTS = 500
 # A server returns at most so many rows.
 ROW_LIMIT = 10_000
+ROWS = Path("rows.csv")
 
 
 def tables_of(query: str) -> list[str]:
@@ -93,43 +97,46 @@ def measure_once(nervixd: Path, query: str, rounds: int) -> tuple[Usage, Usage]:
     return median(ours), median(theirs)
 
 
-def prepare_changes(db: Database, table: str, batches: int) -> list[str]:
-    """Divides a table into a Parquet file of fixed rows and a sample of rows that change.
-
-    It returns their Debezium events: first those that load half of the sample, then the batches, which replace
-    it with the other half. The table in db gets the rows that remain after the last batch.
-    """
-    half = batches * BATCH_INSERTS
-    source = f"read_parquet('{table}.parquet', file_row_number = true)"
-    fixed = Path(f"{table}_fixed{batches}.parquet")
-    step = len(db.read_parquet(f"{table}.parquet")) // (2 * half)
-    sampled = f"file_row_number % {step} = 0 AND file_row_number < {step * 2 * half}"
-    if not fixed.exists():
-        db.execute(f"COPY (SELECT * EXCLUDE (file_row_number) FROM {source} WHERE NOT ({sampled})) TO '{fixed}'")
-    db.execute(f"""CREATE OR REPLACE TABLE changing AS SELECT * EXCLUDE (file_row_number),
-        row_number() OVER (ORDER BY hash(file_row_number)) AS row_id FROM {source} WHERE {sampled};
-        CREATE OR REPLACE TABLE {table} AS
-        FROM '{fixed}' UNION ALL SELECT * EXCLUDE (row_id) FROM changing WHERE row_id > {half}""")
-    rows = [row for row, in db.execute("SELECT to_json(changing) FROM changing ORDER BY row_id").fetchall()]
-    inserts = [f'{{"op":"c","after":{row}}}\n' for row in rows]
-    changes = [f'{{"op":"d","before":{{"row_id":{i + 1}}}}}\n' + inserts[half + i] for i in range(half)]
-    return ["".join(inserts[:half])] + ["".join(changes[i : i + BATCH_INSERTS]) for i in range(0, half, BATCH_INSERTS)]
+def copy_rows(conn: Connection, table: str, path: Path) -> None:
+    with conn.cursor().copy(f"COPY {table} FROM STDIN (FORMAT csv)") as copy, open(path, "rb") as file:
+        shutil.copyfileobj(file, copy)
 
 
-def view_program(db: Database, query: str, batches: int) -> str:
-    """Returns the definitions of the view `result`, and of `progress`, which shares its epochs."""
-    changed, *others = tables_of(query)
-    fixed = f"{changed}_fixed{batches}"
-    return f"""CREATE DOMAIN tpch; USE tpch;
-        {"".join(create_table(db, table) for table in [fixed, *others])}
-        CREATE TABLE changing ({column_list(db, f"{fixed}.parquet")}, row_id BIGINT PRIMARY KEY)
-          FROM FILE 'changes.ndjson' FOLLOW DECODE DEBEZIUM;
-        CREATE VIEW result AS
-          WITH {changed} AS (SELECT * FROM {fixed} UNION ALL SELECT * EXCLUDE (row_id) FROM changing)
-          SELECT * FROM ({query});
-        CREATE VIEW progress AS SELECT max(row_id) AS last_row FROM changing;
-        CREATE EMITTER reporter FROM progress TO FILE 'progress.ndjson' ENCODE JSON;
-        START;"""
+class ChangingTable:
+    """A table that both systems have. Half of a sample of its rows is present, and the other half is absent."""
+
+    def __init__(self, db: Database, conn: Connection, name: str, batches: int) -> None:
+        self.db, self.conn, self.name = db, conn, name
+        db.execute(f"""CREATE TABLE {name} AS SELECT * EXCLUDE (file_row_number), file_row_number AS row_id
+            FROM read_parquet('{name}.parquet', file_row_number = true)""")
+        sample_rows = 2 * batches * BATCH_INSERTS
+        if len(db.table(name)) < 2 * sample_rows:  # no query changes such a small table
+            sample_rows = 0
+        db.execute(f"CREATE TABLE {name}_sample AS FROM {name} ORDER BY hash(row_id) LIMIT {sample_rows}")
+        keys = [key for key, in db.execute(f"SELECT row_id FROM {name}_sample").fetchall()]
+        parts = [keys[i : i + BATCH_INSERTS] for i in range(0, sample_rows, BATCH_INSERTS)]
+        self.present, self.absent = parts[:batches], parts[batches:]
+        db.execute(f"DELETE FROM {name} WHERE row_id IN (SELECT unnest(?))", [keys[sample_rows // 2 :]])
+
+        conn.execute(f"CREATE TABLE {name} ({column_list(db, f'{name}.parquet')}, row_id BIGINT PRIMARY KEY)")
+        db.execute(f"COPY {name} TO '{ROWS}' (HEADER false)")
+        copy_rows(conn, name, ROWS)
+
+    def change(self) -> float:
+        """Replaces some present rows with absent ones. Returns the seconds that this takes in Nervix."""
+        if not self.present:
+            sys.exit(f"{self.name} is too small; lower --batches")
+        deleted, inserted = self.present.pop(0), self.absent.pop(0)
+        self.present.append(inserted)
+        self.absent.append(deleted)
+        rows = f"FROM {self.name}_sample WHERE row_id IN {tuple(inserted)}"
+        self.db.execute(f"""COPY ({rows}) TO '{ROWS}' (HEADER false); INSERT INTO {self.name} {rows};
+            DELETE FROM {self.name} WHERE row_id IN (SELECT unnest({deleted}))""")
+        start = time.monotonic()
+        with self.conn.transaction():
+            self.conn.execute(f"DELETE FROM {self.name} WHERE row_id = ANY(%s::bigint[])", [deleted])
+            copy_rows(self.conn, self.name, ROWS)
+        return time.monotonic() - start
 
 
 def running_seconds(pid: int) -> float:
@@ -137,46 +144,30 @@ def running_seconds(pid: int) -> float:
     return sum(time.clock_gettime(~process << 3 | 2) for process in [pid, *served.children(pid)])  # clock_getcpuclockid
 
 
-def measure_view(nervixd: Path, db: Database, query: str, events: list[str]) -> tuple[float, list[Usage]]:
+def measure_view(server: served.Server, table: ChangingTable, query: str, batches: int) -> tuple[float, list[Usage]]:
     """Returns the seconds until a view is loaded, and the usage of each batch of changes."""
-    batches = len(events) - 1
-    changes, progress = Path("changes.ndjson"), Path("progress.ndjson")
-    changes.write_text(events[0])
-    progress.write_text("")
+
+    def is_idle() -> bool:
+        before = running_seconds(server.process.pid)
+        time.sleep(0.5)
+        return running_seconds(server.process.pid) - before < 0.025
+
+    start = time.monotonic()
+    table.conn.execute(f"CREATE VIEW result AS SELECT * FROM ({query})")
+    table.conn.execute("SELECT * FROM result LIMIT 1")
+    loaded = time.monotonic() - start
+    server.wait("an idle server", is_idle)
+
+    # The CPU time runs from batch to batch, so that it includes the work that follows a commit.
     usages = []
-    with served.serve(nervixd) as server:
-
-        def execute(statement: str) -> str:
-            return server.execute(statement, "--domain", "tpch")
-
-        def await_batch(number: int) -> None:
-            last_row = f'"last_row":{(batches + number) * BATCH_INSERTS}'
-            server.wait(f"batch {number}", lambda: last_row in progress.read_text(), 0.001 if number else 0.1)
-
-        def is_idle() -> bool:
-            before = running_seconds(server.process.pid)
-            time.sleep(0.5)
-            return running_seconds(server.process.pid) - before < 0.025
-
-        start = time.monotonic()
-        server.execute(view_program(db, query, batches))
-        await_batch(0)
-        server.wait("an idle server", is_idle)
-        loaded = time.monotonic() - start
-
-        # The CPU time runs from batch to batch, so that it includes the work that follows a result.
-        used = running_seconds(server.process.pid)
-        for number in range(1, batches + 1):
-            start = time.monotonic()
-            with open(changes, "a") as file:
-                file.write(events[number])
-            await_batch(number)
-            delay = time.monotonic() - start
-            time.sleep(0.05)
-            before, used = used, running_seconds(server.process.pid)
-            usages.append(Usage(delay, used - before))
-        STDOUT.write_text(execute(f"SELECT * FROM result LIMIT {ROW_LIMIT}"))
-    check(db, query, ROW_LIMIT)
+    used = running_seconds(server.process.pid)
+    for _ in range(batches):
+        delay = table.change()
+        before, used = used, running_seconds(server.process.pid)
+        usages.append(Usage(delay, used - before))
+    STDOUT.write_text(server.execute(f"SELECT * FROM result LIMIT {ROW_LIMIT}", "--domain", "tpch"))
+    check(table.db, query, ROW_LIMIT)
+    table.conn.execute("DROP VIEW result")
     return loaded, usages
 
 
@@ -198,16 +189,14 @@ def report_once(nervixd: Path, queries: dict[str, str], rounds: int) -> None:
 def report_views(nervixd: Path, queries: dict[str, str], rounds: int, batches: int) -> None:
     print("| View | Load, s | First batch, ms | Mean batch, ms | DuckDB, ms | Rate |\n" + "| --- " * 6 + "|")
     rates = []
-    for changed in TPCH_TABLES:
-        views = {name: query for name, query in queries.items() if tables_of(query)[0] == changed}
-        if not views:
-            continue
-        db = connect()
-        events = prepare_changes(db, changed, batches)
+    db = connect()
+    with served.serve(nervixd, postgres=True) as server:
+        server.execute("CREATE DATABASE tpch")
+        conn = psycopg.connect(server.postgres_options(), dbname="tpch", autocommit=True)
+        views = {name: query for name, query in queries.items() if name not in OTHER_QUERIES}
+        tables = {name: ChangingTable(db, conn, name, batches) for name in tables_of(" ".join(views.values()))}
         for name, query in views.items():
-            for table in tables_of(query):
-                db.execute(f"CREATE TABLE IF NOT EXISTS {table} AS FROM '{table}.parquet'")
-            loaded, usages = measure_view(nervixd, db, query, events)
+            loaded, usages = measure_view(server, tables[tables_of(query)[0]], query, batches)
             ours = Usage(*(statistics.mean(values) for values in zip(*usages)))
             theirs = median([run_duckdb(db, query, Path("duckdb.ndjson")) for _ in range(rounds)])
             rates.append((theirs.wall / ours.wall, theirs.cpu / ours.cpu))
