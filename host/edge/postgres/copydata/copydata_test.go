@@ -60,6 +60,9 @@ var samples = []struct{ options, data, want string }{
 	{csv, "\ufeffa,1\r\"\",\r,2", "a\t1\n\t\\N\n\\N\t2\n"},
 	{csv, "\"\ufeff\"\"a\",1", "\\\ufeff\"a\t1\n"},
 	{csv, "\"a\nb\",1\nc,x\n", "line 3, column `n`: the text is not a valid I64"},
+	{csv, "a,1\nb,x\n\xff,2\nc\n", "line 2, column `n`"},
+	{csv, "a,1\n\xff,x\nb,x\n", "line 2, column `s`"},
+	{csv, strings.Repeat("a,1\n", 600) + "b,x\n", "line 601, column `n`"},
 	{csv, "\"a,1\n", "a quote is not closed"},
 	{csv, "a;1\n", "`n` is missing"},
 	{csv, "a,1,\n", "more than 2 fields"},
@@ -81,6 +84,20 @@ func TestRead(t *testing.T) {
 		if got != s.want && !strings.Contains(fmt.Sprint(err), s.want) {
 			t.Errorf("%s %q: got %q, %v; want %q", s.options, s.data, got, err, s.want)
 		}
+	}
+}
+
+func TestFieldsOutlastLaterRowsOfTheirBlock(t *testing.T) {
+	var data strings.Builder
+	for i := range 2 * batchRows {
+		length := i % 7
+		if i%1000 == 999 {
+			length = 3 * blockBytes
+		}
+		fmt.Fprintf(&data, "%s\t%d\n", strings.Repeat("x", length), i)
+	}
+	if got, err := convert(data.String(), "", ""); got != data.String() {
+		t.Errorf("the rows have changed: %v", err)
 	}
 }
 

@@ -117,12 +117,13 @@ func (r *Reader) readTextFields() error {
 	}
 	// A field is never longer than its text, so it is unescaped in place.
 	rest := r.row
-	for i, column := range r.columns {
+	for i := range r.columns {
 		switch {
 		case rest == nil && len(r.row) == 0:
 			return query.NewError(fault.CopyFormat, "the line is empty", "remove it")
 		case rest == nil:
-			return malformed(fmt.Sprintf("the column `%s` is missing; the delimiter is %q", column.Name, r.delimiter))
+			name := r.columns[i].Name
+			return malformed(fmt.Sprintf("the column `%s` is missing; the delimiter is %q", name, r.delimiter))
 		}
 		after, null := bytes.CutPrefix(rest, []byte(r.null))
 		null = null && (len(after) == 0 || after[0] == r.delimiter)
@@ -145,8 +146,12 @@ func (r *Reader) readTextFields() error {
 
 // cutCSVField returns the first field of text. rest is nil if no delimiter follows it.
 func (r *Reader) cutCSVField(text []byte) (field, rest []byte) {
-	field, quoted := text[:0], false
-	for i := 0; i < len(text); i++ {
+	plain := 0
+	for plain < len(text) && text[plain] != r.delimiter && text[plain] != r.quote {
+		plain++
+	}
+	field, quoted := text[:plain], false
+	for i := plain; i < len(text); i++ {
 		switch c := text[i]; {
 		case quoted && c == r.escape && i+1 < len(text) && (text[i+1] == r.quote || text[i+1] == r.escape):
 			i++

@@ -27,6 +27,13 @@ const (
 	batchBytes = 1 << 20
 )
 
+// Rows are split into fields a block at a time, and then decoded by column. A block ends at either
+// size, so that it stays in the CPU cache.
+const (
+	blockFields = 1024
+	blockBytes  = 16 << 10
+)
+
 var errRowSize = query.NewError(fault.QueryLimit, "a row is longer than 64 MiB", "look for a quote that is not closed")
 
 func malformed(message string) error { return query.NewError(fault.CopyFormat, message, "") }
@@ -50,11 +57,17 @@ type Reader struct {
 	lineBreak   byte     // the last byte of the first line
 	row         []byte   // the memory of fields; never nil
 	fields      [][]byte // of the current row; nil is null
+
+	// block has the fields of the rows that are not decoded yet, and blockLines where those start.
+	block      [][]byte
+	blockLines []int
+	// text is the memory of those fields, unless a long row has needed its own.
+	text []byte
 }
 
 // NewReader returns a reader for the columns of a layout. After an error, in must keep returning it.
 func NewReader(l *Layout, in io.Reader) *Reader {
-	r := &Reader{Layout: l, in: bufio.NewReader(in), row: []byte{}, line: 1}
+	r := &Reader{Layout: l, in: bufio.NewReader(in), text: make([]byte, 0, 2*blockBytes), line: 1}
 	for _, c := range []byte{'\n', '\r', '\\', l.quote, l.escape} {
 		r.special[c] = true
 	}
@@ -75,29 +88,53 @@ func (r *Reader) Next() (arrow.RecordBatch, error) {
 	if r.lastRows > 0 && !r.ended {
 		r.builder.Reserve(r.lastRows)
 	}
-	for size := 0; rows < batchRows && size < batchBytes && !r.ended; rows++ {
-		err := r.readRow()
-		if err == io.EOF {
-			r.ended, err = true, r.checkEnd()
+	for size := 0; rows < batchRows && size < batchBytes && !r.ended; rows += len(r.blockLines) {
+		blockSize, readErr := r.readBlock(batchRows - rows)
+		if err := cmp.Or(r.decodeBlock(), readErr); err != nil { // the block precedes the unreadable row
+			return nil, err
 		}
-		if err != nil || r.failure != nil {
-			return nil, cmp.Or(r.failure, r.locate(err, ""))
-		}
-		if r.ended {
-			break
-		}
-		for i, field := range r.fields {
-			if err := r.decoders[i].Append(r.builder.Field(i), field); err != nil {
-				return nil, r.locate(err, ", column `"+r.columns[i].Name+"`")
-			}
-		}
-		size += len(r.row) + r.fixedBytes
+		size += blockSize
 	}
 	if rows == 0 {
 		return nil, io.EOF
 	}
 	r.lastRows = rows
 	return r.builder.NewRecordBatch(), nil
+}
+
+// readBlock splits up to maxRows into block, and returns about the bytes that their columns will take.
+func (r *Reader) readBlock(maxRows int) (size int, _ error) {
+	clear(r.block)
+	r.row, r.block, r.blockLines = r.text, r.block[:0], r.blockLines[:0]
+	for len(r.blockLines) < maxRows && len(r.block) < blockFields && size < blockBytes {
+		err := r.readRow()
+		if err == io.EOF {
+			r.ended, err = true, r.checkEnd()
+		}
+		if err != nil || r.failure != nil || r.ended {
+			return size, cmp.Or(r.failure, r.locate(err, ""))
+		}
+		r.block = append(r.block, r.fields...)
+		r.blockLines = append(r.blockLines, r.line)
+		size += len(r.row) + r.fixedBytes
+	}
+	return size, nil
+}
+
+// decodeBlock appends the block to the builder, and returns the error of its first invalid field.
+func (r *Reader) decodeBlock() (first error) {
+	fields, width := r.block, len(r.columns)
+	for i, decoder := range r.decoders {
+		column := r.builder.Field(i)
+		for at := i; at < len(fields); at += width {
+			if err := decoder.Append(column, fields[at]); err != nil {
+				r.line = r.blockLines[at/width]
+				first = r.locate(err, ", column `"+r.columns[i].Name+"`")
+				fields = fields[:at] // a later column may fail in an earlier row
+			}
+		}
+	}
+	return first
 }
 
 func (r *Reader) locate(err error, column string) error {
@@ -153,7 +190,8 @@ func (r *Reader) readRow() error {
 			return err
 		}
 	}
-	r.line, r.row, r.fields = r.lines+1, r.row[:0], r.fields[:0]
+	r.line = r.lines + 1
+	r.row, r.fields = r.row[len(r.row):], r.fields[:0]
 	return readFields()
 }
 
