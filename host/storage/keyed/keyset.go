@@ -4,6 +4,7 @@ package keyed
 
 import (
 	"bytes"
+	"encoding/binary"
 	"slices"
 
 	"github.com/nervix-go/nervix/internal/simd"
@@ -11,8 +12,10 @@ import (
 
 const (
 	maxLeafKeys = 256
+	// Ascending keys fill a leaf up to filledLeafKeys, so that a later insertion need not split it.
+	filledLeafKeys = maxLeafKeys - 16
 	// leafOverhead is the memory of a leaf beside its arrays.
-	leafOverhead     = 80
+	leafOverhead     = 88
 	maxPrefetchBytes = 2 << 10
 )
 
@@ -20,6 +23,9 @@ const (
 // value is empty.
 type keySet struct {
 	leaves []*leaf
+	// firstWords has the firstWord of each leaf. They decide most steps of a search without a read of
+	// the leaf, which would miss the CPU cache three times.
+	firstWords []uint64
 	// version changes whenever cursors become invalid.
 	version uint64
 	// hint is where the last seek or walk ended, and may be out of range. Many searches end there
@@ -39,6 +45,22 @@ type span struct{ from, to uint32 }
 type cursor struct{ leaf, pos int }
 
 func (l *leaf) key(i int) []byte { return l.data[l.spans[i].from:l.spans[i].to] }
+
+// leadingWord returns the first eight bytes of a key, padded with zeros. Keys with different words
+// sort as those do.
+func leadingWord(key []byte) uint64 {
+	var word [8]byte
+	copy(word[:], key)
+	return binary.BigEndian.Uint64(word[:])
+}
+
+// firstWord returns the leadingWord of the first key, or 0 if there is none.
+func (l *leaf) firstWord() uint64 {
+	if len(l.spans) == 0 {
+		return 0
+	}
+	return leadingWord(l.key(0))
+}
 
 func (l *leaf) memory() int64 { return int64(leafOverhead + cap(l.data) + 8*cap(l.spans)) }
 
@@ -103,9 +125,11 @@ func (s *keySet) end() cursor {
 }
 
 func (s *keySet) search(key []byte) cursor {
+	word := leadingWord(key)
 	lo, hi := 1, len(s.leaves)
 	for lo < hi {
-		if mid := (lo + hi) / 2; bytes.Compare(s.leaves[mid].key(0), key) <= 0 {
+		mid := (lo + hi) / 2
+		if first := s.firstWords[mid]; first < word || first == word && bytes.Compare(s.leaves[mid].key(0), key) <= 0 {
 			lo = mid + 1
 		} else {
 			hi = mid
@@ -139,28 +163,38 @@ func (s *keySet) has(key []byte) bool {
 func (s *keySet) insert(key []byte) (grown int64) {
 	s.version++
 	if len(s.leaves) == 0 {
-		s.leaves, grown = []*leaf{{}}, leafOverhead
+		s.insertLeaf(0, new(leaf))
+		grown = leafOverhead
 	}
 	c := s.end()
 	switch last := s.leaves[c.leaf]; {
 	case c.pos > 0 && bytes.Compare(last.key(c.pos-1), key) > 0:
 		c = s.seek(key)
-	case c.pos == maxLeafKeys: // ascending keys leave full leaves behind
-		next := &leaf{data: make([]byte, 0, len(last.data)-last.garbage), spans: make([]span, 0, maxLeafKeys)}
-		s.leaves = append(s.leaves, next)
+	case c.pos >= filledLeafKeys:
+		size := (len(last.data) - last.garbage) * maxLeafKeys / c.pos
+		next := &leaf{data: make([]byte, 0, size), spans: make([]span, 0, maxLeafKeys)}
+		s.insertLeaf(c.leaf+1, next)
 		c = cursor{leaf: c.leaf + 1}
 		grown = next.memory()
 	}
 	l := s.leaves[c.leaf]
 	grown -= l.memory()
 	l.insert(c.pos, key)
+	if c.pos == 0 {
+		s.firstWords[c.leaf] = leadingWord(key)
+	}
 	if n := len(l.spans); n > maxLeafKeys {
 		right := l.slice(n/2, n)
 		*l = *l.slice(0, n/2)
-		s.leaves = slices.Insert(s.leaves, c.leaf+1, right)
+		s.insertLeaf(c.leaf+1, right)
 		grown += right.memory()
 	}
 	return grown + l.memory()
+}
+
+func (s *keySet) insertLeaf(at int, l *leaf) {
+	s.leaves = slices.Insert(s.leaves, at, l)
+	s.firstWords = slices.Insert(s.firstWords, at, l.firstWord())
 }
 
 // remove deletes a key that is in the set, and returns the change in memory.
@@ -171,6 +205,7 @@ func (s *keySet) remove(key []byte) (grown int64) {
 	grown = -l.memory()
 	if c.pos == 0 {
 		l.spans = l.spans[1:]
+		s.firstWords[c.leaf] = l.firstWord()
 	} else {
 		l.spans = slices.Delete(l.spans, c.pos, c.pos+1)
 	}
@@ -178,8 +213,10 @@ func (s *keySet) remove(key []byte) (grown int64) {
 	case len(l.spans) == 0 && len(s.leaves) > 1:
 		if c.leaf == 0 {
 			s.leaves[0], s.leaves = nil, s.leaves[1:]
+			s.firstWords = s.firstWords[1:]
 		} else {
 			s.leaves = slices.Delete(s.leaves, c.leaf, c.leaf+1)
+			s.firstWords = slices.Delete(s.firstWords, c.leaf, c.leaf+1)
 		}
 		return grown
 	case l.garbage > 256 && 2*l.garbage > len(l.data):
