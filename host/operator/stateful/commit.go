@@ -150,9 +150,7 @@ func (u *unit) storeRound(withMeta bool) {
 	// are stored or neither is, so a redelivered row is skipped exactly if it has been counted.
 	u.storeOrigins()
 	u.storeParcels()
-	if u.changes != nil && u.changes.unstored > 0 {
-		u.changes.store(&u.step)
-	}
+	u.storeMarks(0)
 
 	// A watermark that follows the clock is not worth a write by itself.
 	m := u.currentMeta()

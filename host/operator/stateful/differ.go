@@ -149,10 +149,10 @@ func VisitMarks(s *Step, marks []byte, visit func(*Step, keyed.Branch, []byte)) 
 	return r.Rest
 }
 
-// hasChanges reports whether the machine is a Differ that has something to emit.
+// hasChanges is hasDifferences for the current definition.
 func (u *unit) hasChanges() bool {
 	u.currentMachine()
-	return u.changes != nil && (!u.changes.started || u.changes.unstored > 0 || u.state.Count(tableChanged) > 0)
+	return u.hasDifferences()
 }
 
 // defersChanges reports whether the marked keys wait until the epoch is drained.
@@ -175,17 +175,10 @@ func (u *unit) emitChanges(l *lanes.Lane, now vtime.Logical) bool {
 	if u.tracker != nil && u.changes.started && u.tracker.BlocksMarks(u.conditions()) {
 		return false
 	}
-	q, machine := u.changes, u.machine.(Differ)
-	u.run(l, now, func(s *Step) {
-		if q.started {
-			q.emit(s, machine)
-		} else {
-			q.started = machine.Start(s)
-		}
-	})
+	u.run(l, now, u.emitDifferences)
 	u.gathering.epochBound = u.spec.StoresEpochs
 	if !u.hasChanges() {
-		q.keys = 0
+		u.changes.keys = 0
 	}
 	return true
 }

@@ -158,6 +158,7 @@ func (u *unit) reportEpoch(mayIdle bool) {
 		r = u.extension.Report(r, u.conditions())
 	}
 	u.epochIdle.Store(r.Idle)
+	u.updateFollowing()
 	g.member.Report(r)
 }
 
@@ -181,15 +182,39 @@ func (u *unit) resume() {
 	if !u.epochIdle.Swap(false) {
 		return
 	}
+	u.updateFollowing()
 	if round := u.group.member.Resume(); round != 0 {
 		u.group.drainedRound = round
+	}
+}
+
+// updateFollowing records whether the unit needs notifications of progress. A unit that begins to
+// need them must call it before it reads the progress, so that it misses no change.
+func (u *unit) updateFollowing() {
+	following := u.active() && !u.ignoresProgress && u.reason == nil
+	if following == u.following.Load() {
+		return
+	}
+	u.following.Store(following)
+	if following {
+		u.op.config.Upstream.Followers().Add(1)
+	} else {
+		u.op.config.Upstream.Followers().Add(-1)
+	}
+}
+
+// announceProgress notifies the operators downstream. The write log has all views downstream, and
+// visiting them would make each commit cost as much as their number.
+func (o *Operator) announceProgress() {
+	if notify := o.changed.Load(); notify != nil && o.config.Upstream.Followers().Load() > 0 {
+		(*notify)()
 	}
 }
 
 // progressChanged wakes the units that may depend on the progress upstream.
 func (o *Operator) progressChanged() {
 	for _, u := range o.units {
-		if u.active() && !u.ignoresProgress.Load() {
+		if u.following.Load() {
 			u.wake()
 		}
 	}

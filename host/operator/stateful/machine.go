@@ -224,7 +224,7 @@ type Step struct {
 	tables      *keyed.Tables // State, or nil in tests
 	changes     *changeQueue  // nil unless the machine is a Differ
 	detacher    *unit         // nil unless the machine runs user code and may lag
-	endedInputs []bool        // nil unless the driver is a Transient
+	endedInputs []bool        // nil except in a Transient
 	outOfMemory bool
 	inView      bool         // the operator was generated from SQL
 	awaited     awaitedCause // kept from step to step

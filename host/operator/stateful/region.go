@@ -148,6 +148,7 @@ func (u *unit) followsProgress() bool {
 	_, isRunner := u.currentMachine().(Runner)
 	waits := u.spec.Awaits != nil || u.spec.CaughtUpTime || u.spec.Paces || u.status.timed
 	follows := isRunner || waits || u.epoch == nil
-	u.ignoresProgress.Store(!follows)
+	u.ignoresProgress = !follows
+	u.updateFollowing()
 	return follows
 }

@@ -33,16 +33,14 @@ const (
 // run calls f and Machine.Finish as one step, and moves the results to the outbox.
 func (u *unit) run(l *lanes.Lane, now vtime.Logical, f func(*Step)) {
 	u.currentMachine()
-	s := &u.step
-	*s = Step{
-		State: u.state, Bench: u.bench, Now: now, Watermark: u.watermark, ResetAt: u.op.resetAt.Load(),
-		Number: s.Number + 1, Results: s.Results[:0], Rejections: s.Rejections[:0],
-		Upstream: u.op.config.Upstream, Latest: u.meta.latest, awaited: s.awaited,
-		Postponed: s.Postponed[:0], tables: u.state, routeGrowth: u.op.routeGrowth.Load(),
-		changes: u.changes, inView: ast.IsGenerated(u.op.Plan.Definition), Loaded: u.wait.loaded && !u.wait.lagging,
-		Epoch: u.epoch, yielded: u.lag.active && u.spec.Commutes && !u.spec.Revises,
-		short: u.spec.Revises && u.revisesInShortSteps(),
-	}
+	s := u.beginStep(now)
+	s.Watermark, s.Latest, s.ResetAt = u.watermark, u.meta.latest, u.op.resetAt.Load()
+	s.Upstream, s.Epoch = u.op.config.Upstream, u.epoch
+	s.Loaded = u.wait.loaded && !u.wait.lagging
+	s.inView = ast.IsGenerated(u.op.Plan.Definition)
+	s.routeGrowth = u.op.routeGrowth.Load()
+	s.yielded = u.lag.active && u.spec.Commutes && !u.spec.Revises
+	s.short = u.spec.Revises && u.revisesInShortSteps()
 	s.Upgrading = u.op.config.Upgrading != nil && u.op.config.Upgrading()
 	s.Temporary = u.op.config.Unwritten != nil
 	if u.spec.Retain > 0 {
@@ -83,14 +81,7 @@ func (u *unit) run(l *lanes.Lane, now vtime.Logical, f func(*Step)) {
 // currentMachine returns the unit's machine, which it replaces after a live change.
 func (u *unit) currentMachine() Machine {
 	if spec := u.op.spec.Load(); spec != u.spec {
-		previous := u.machine
-		u.spec, u.machine = spec, spec.New()
-		if next, ok := u.machine.(Successor); ok && previous != nil {
-			next.Succeed(previous)
-		}
-		if _, ok := u.machine.(Differ); ok {
-			u.changes = u.changes.successor()
-		}
+		u.setSpec(spec)
 		u.wait = inputWait{} // the table of a lookup may be loading again
 		if u.extension != nil {
 			u.extension.Attach(spec.Extension, u.machine)
@@ -127,8 +118,10 @@ func (u *unit) guarded(l *lanes.Lane, f func(*Step)) error {
 	f(&u.step)
 	u.machine.Finish(&u.step)
 	u.holdViolations()
-	if u.changes != nil && (u.region == nil || u.changes.unstored > maxUnstoredMarks) {
-		u.changes.store(&u.step)
+	if u.region == nil {
+		u.storeMarks(0)
+	} else {
+		u.storeMarks(maxUnstoredMarks)
 	}
 	if u.extension != nil {
 		u.extension.EndStep(&u.step)
@@ -200,21 +193,13 @@ func (u *unit) fireTimers(l *lanes.Lane, now vtime.Logical) bool {
 	fired := 0
 	u.run(l, now, func(s *Step) {
 		s.Final = final
-		for ; fired == 0 || fired < timersPerStep && !s.ShouldYield(); fired++ {
-			t, ok := s.State.PopTimer(clock, until)
-			if !ok {
-				break
-			}
-			u.machine.Timer(s, t)
-		}
+		fired = u.popTimers(clock, until, s.ShouldYield)
 	})
 	if eventDue && u.spec.LazyTimers {
 		u.catchUp.observe(fired*len(u.op.units), eventLimit, now.NS(), l.Now())
 	}
 	return true
 }
-
-func (u *unit) applyRows(s *Step, in *Input) { u.machine.Rows(s, in) }
 
 // apply runs a step that passes the new rows of the waiting batch to use. Once none is postponed, it adds the
 // batch to the round.

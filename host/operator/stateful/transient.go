@@ -9,7 +9,6 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 
-	"github.com/nervix-go/nervix/host/flow/origin"
 	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/model"
@@ -17,14 +16,10 @@ import (
 	"github.com/nervix-go/nervix/host/storage/keyed"
 )
 
-// Transient drives one unbranched Machine over a finite input, with its state only in memory. The watermark
+// Transient runs one unbranched Machine over a finite input, with its state only in memory. The watermark
 // does not move before the input ends, so no row is late. It is not safe for concurrent use.
 type Transient struct {
-	spec    Spec
-	machine Machine
-	state   *keyed.Tables
-	step    Step
-	changes changeQueue
+	driver
 	// input has the rows that are not applied yet. Its Batch is nil if there are none.
 	input Input
 	// ended reports for each input whether all its rows are applied.
@@ -33,9 +28,10 @@ type Transient struct {
 	times []int64
 }
 
-// NewTransient returns a driver without any input. It evaluates the machine's programs on bench.
+// NewTransient returns a Transient without any input. It evaluates the machine's programs on bench.
 func NewTransient(plan *model.Node, spec Spec, bench *runtime.Workbench, now vtime.Logical) (*Transient, error) {
-	t := &Transient{spec: spec, machine: spec.New(), ended: make([]bool, len(plan.Inputs))}
+	t := &Transient{ended: make([]bool, len(plan.Inputs))}
+	t.setSpec(&spec)
 	layouts := make([]keyed.Layout, tableCount)
 	copy(layouts, t.machine.Layouts())
 	state, err := keyed.Load(keyed.Config{Layouts: layouts})
@@ -43,7 +39,7 @@ func NewTransient(plan *model.Node, spec Spec, bench *runtime.Workbench, now vti
 		return nil, err
 	}
 	t.state = state
-	t.step.Bench, t.step.Now = bench, now
+	t.bench, t.step.Now = bench, now
 	t.input.Branches = []keyed.Branch{state.Open(nil)}
 	return t, nil
 }
@@ -79,19 +75,15 @@ var ErrStepTooLarge = errors.New("one group, frame or sketch needs more memory t
 // Step does a bounded amount of work. It returns nil if the machine needs input or, once all inputs have ended,
 // has emitted everything. The step is valid until the next call, and the caller owns the columns of its results.
 func (t *Transient) Step() (*Step, error) {
-	s := &t.step
-	*s = Step{
-		State: t.state, Bench: s.Bench, Now: s.Now, Number: s.Number + 1, Temporary: true,
-		Watermark: origin.NoTime, Latest: origin.NoTime, ResetAt: origin.NoTime,
-		tables: t.state, changes: &t.changes, endedInputs: t.ended,
-	}
+	s := t.beginStep(t.step.Now)
+	s.Temporary, s.endedInputs = true, t.ended
 	defer s.Bench.End()
 	s.Bench.BeginRows(0, nil, s.Now)
 	if !t.work(s) {
 		return nil, nil
 	}
 	t.machine.Finish(s)
-	t.changes.store(s)
+	t.storeMarks(0)
 	if s.oversizedSketch || s.oversizedRows || s.outOfMemory {
 		return nil, ErrStepTooLarge
 	}
@@ -117,25 +109,20 @@ func (t *Transient) work(s *Step) bool {
 	if slices.Contains(t.ended, false) {
 		return false
 	}
-	differ, differs := t.machine.(Differ)
-	switch {
-	case differs && !t.changes.started:
-		t.changes.started = differ.Start(s)
-	case differs && t.state.Count(tableChanged) > 0:
-		t.changes.emit(s, differ)
-	default:
-		s.Final = true
-		return t.spec.EventTime && t.fire(s, keyed.EventTime, never) ||
-			!t.spec.KeepsTimers && t.fire(s, keyed.DomainTime, never)
+	if t.hasDifferences() {
+		t.emitDifferences(s)
+		return true
 	}
-	return true
+	s.Final = true
+	return t.spec.EventTime && t.fire(s, keyed.EventTime, never) ||
+		!t.spec.KeepsTimers && t.fire(s, keyed.DomainTime, never)
 }
 
 func (t *Transient) apply(s *Step) {
 	in := t.input
 	s.postponeLargeRows(&in)
 	s.Bench.Begin(in.Batch.Record, nil, s.Now)
-	t.machine.Rows(s, &in)
+	t.applyRows(s, &in)
 	t.input.Rows = slices.Sorted(slices.Values(s.Postponed))
 	if len(s.Postponed) == 0 {
 		t.input.Batch = nil
@@ -144,13 +131,5 @@ func (t *Transient) apply(s *Step) {
 
 // fire handles timers that are due at a time, and reports whether there were any.
 func (t *Transient) fire(s *Step, clock keyed.Clock, until int64) bool {
-	fired := 0
-	for ; fired == 0 || fired < timersPerStep && !s.ShouldYield() && !s.Again; fired++ {
-		timer, ok := t.state.PopTimer(clock, until)
-		if !ok {
-			break
-		}
-		t.machine.Timer(s, timer)
-	}
-	return fired > 0
+	return t.popTimers(clock, until, func() bool { return s.ShouldYield() || s.Again }) > 0
 }

@@ -28,16 +28,11 @@ type unit struct {
 	lane   *lanes.Lane
 	branch *runtime.Branch
 	exits  []exit // one for each route
-	bench  *runtime.Workbench
 
 	// stateMu is held while the lane uses state, so that Operator.View can read it.
 	stateMu sync.Mutex
-	state   *keyed.Tables // nil before the start and after the end
-	tables  keyed.Table   // the number of the machine's tables
-	spec    *Spec
-	machine Machine
-	step    Step
-	changes *changeQueue // nil unless the machine is a Differ
+	driver              // its state is nil before the start and after the end
+	tables  keyed.Table // the number of the machine's tables
 	meta    meta
 	stored  meta         // as of the last commit
 	applied []origin.Set // one for each input
@@ -101,7 +96,8 @@ type unit struct {
 	counters    counters
 
 	// ignoresProgress is the opposite of the last result of followsProgress.
-	ignoresProgress atomic.Bool
+	ignoresProgress bool
+	following       atomic.Bool // see updateFollowing
 
 	stalled atomic.Bool // the outbox is full
 	woken   atomic.Bool
@@ -121,7 +117,8 @@ type exit struct {
 
 func newUnit(o *Operator, index, partitions int, b *runtime.Branch) *unit {
 	l := b.Lane()
-	u := &unit{op: o, index: index, lane: l, branch: b, bench: o.Benches.At(l).Clone(), status: initialStatus()}
+	u := &unit{op: o, index: index, lane: l, branch: b, status: initialStatus()}
+	u.bench = o.Benches.At(l).Clone()
 	if spec := o.config.Spec.Extension; spec != nil {
 		u.extension, u.tracker = spec.New(ExtensionConfig{
 			Driver: extensionDriver{u}, Name: o.built.Ref.Name, Partitions: partitions, Epochs: o.Epochs,
@@ -148,6 +145,7 @@ func (u *unit) start(l *lanes.Lane, r *restored) {
 	u.stateMu.Lock()
 	u.state = r.state
 	u.stateMu.Unlock()
+	u.updateFollowing()
 	u.log = r.log
 	u.tables, u.meta, u.applied = r.tables, r.meta, r.applied
 	u.step.Number, u.watermark = u.op.random(), r.meta.watermark
@@ -313,8 +311,8 @@ func (u *unit) Run(l *lanes.Lane) {
 	if u.progress.Ticking { // those downstream poll
 		before.Time = u.progress.Time
 	}
-	if notify := u.op.changed.Load(); notify != nil && (changed || before != u.progress) {
-		(*notify)()
+	if changed || before != u.progress {
+		u.op.announceProgress()
 	}
 	u.parkForInput(l)
 	if more {
@@ -456,6 +454,7 @@ func (u *unit) fail(err error) {
 // end releases everything that the unit holds. It may be called more than once.
 func (u *unit) end(l *lanes.Lane) {
 	l.Disarm(&u.timer)
+	u.updateFollowing()
 	u.leaveRegion(u.reason)
 	u.releaseInput(func(in *batch.Batch) { in.Fail(u.reason) })
 	for _, x := range u.exits {

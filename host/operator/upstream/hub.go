@@ -25,6 +25,8 @@ type Hub struct {
 	// Skew is the SKEW of a paced domain in nanoseconds, or 0. It must be set before the hub is used.
 	Skew uint64
 
+	followers atomic.Int32 // see origin.Upstream.Followers
+
 	final  atomic.Bool
 	health health
 	// state is replaced, under mu, and never modified. No lock is held while operators are called.

@@ -4,6 +4,7 @@ package upstream
 
 import (
 	"sync"
+	"sync/atomic"
 
 	"github.com/nervix-go/nervix/host/flow/origin"
 	"github.com/nervix-go/nervix/host/kernel/ident"
@@ -63,3 +64,5 @@ func notifyAll(listeners []*listener) {
 		l.notify()
 	}
 }
+
+func (v *view) Followers() *atomic.Int32 { return &v.hub.followers }

@@ -287,9 +287,8 @@ func (s *Shard) needsProgress(u epoch.Update) bool {
 	if g == nil || u.State == nil || u.State.Phase != epoch.Drain || u.State.Round == g.update.State.Round {
 		return false
 	}
-	return slices.ContainsFunc(g.ports, func(p *Port) bool {
-		return p.Role().EventTime && p.Role().Level == u.State.Level
-	})
+	hasWatermarks := len(g.ports) > 0 && g.ports[0].Role().EventTime // it is the same in all roles of a group
+	return hasWatermarks && slices.ContainsFunc(g.ports, func(p *Port) bool { return p.Role().Level == u.State.Level })
 }
 
 // receive adopts an update, and wakes the members that it concerns.
