@@ -234,7 +234,7 @@ func (g *grouping) describe(plans []*model.Node, levels map[*model.Node]int, fin
 	fmt.Fprintln(id, group.Deferred, group.Observers, g.domain.Shard(0).OwnerEpoch)
 	group.ID = epoch.GroupID(id.Sum64())
 	if g.sharesWriteLog(plans[0]) { // the ID omits these, because the previous release must compute the same
-		group.Observers = append(group.Observers, g.lookupShards()...)
+		g.describeLagReaders(group)
 	}
 	return group
 }

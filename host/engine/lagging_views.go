@@ -7,6 +7,7 @@ import (
 	"github.com/nervix-go/nervix/host/flow/epoch"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
 // mayLag reports whether the operator may fall behind, so that the writers of its epoch group need not wait for it.
@@ -68,14 +69,25 @@ func (g *grouping) lookupInputs(lookup *model.Node) (names []ident.Name) {
 	return names
 }
 
-// lookupShards returns the shards of the lookups that read the group of the writers from outside.
-func (g *grouping) lookupShards() (shards []ident.Shard) {
+// describeLagReaders adds the lookups and pending generations to the group of the writers. The shards of lookups
+// outside the group become its observers.
+func (g *grouping) describeLagReaders(group *epoch.Group) {
+	group.Rebuilding, group.LookupInputs = make(map[ident.Name]bool), make(map[ident.Name]bool)
 	for _, plan := range g.whole.Plans {
-		if isLookup(plan) && !g.sharesWriteLog(plan) && len(g.lookupInputs(plan)) > 0 {
+		if ast.IsPending(plan.Definition) {
+			group.Rebuilding[plan.Ref.Name] = true
+		}
+		if !isLookup(plan) {
+			continue
+		}
+		inputs := g.lookupInputs(plan)
+		for _, name := range inputs {
+			group.LookupInputs[name] = true
+		}
+		if len(inputs) > 0 && !g.sharesWriteLog(plan) {
 			for _, task := range outline.TasksOf(plan) {
-				shards = append(shards, g.domain.ShardOfTask(task))
+				group.Observers = append(group.Observers, g.domain.ShardOfTask(task))
 			}
 		}
 	}
-	return shards
 }

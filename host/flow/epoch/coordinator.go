@@ -30,6 +30,8 @@ type Coordinator struct {
 	// lagging has the lags of the last epoch while a drain finds out which of them continue.
 	lagging map[ident.Name]Delay
 	stalled stalledViews
+	targets targetSet
+	reasons lagReasons
 	// related caches the results of relatedGates.
 	related map[ident.Name][]ident.Name
 	// changed is set when the shards need a new Update. active and delay are those of the last one.
@@ -74,6 +76,10 @@ func NewCoordinator(g *Group, records map[ident.Name]Record, round uint64) *Coor
 		group: g, levels: make(map[int][]ident.Shard), summaries: make(map[ident.Shard]Summary),
 		records: recordSet{commonName: "#" + strconv.FormatUint(round, 36), own: make(map[ident.Name]Record)},
 		state:   State{Round: round, Epoch: 1}, reopen: true,
+		targets: targetSet{
+			revisions: make(map[ident.Name]Revision), reached: make(map[ident.Name]TargetID),
+			dependents: make(map[ident.Name]*dependents),
+		},
 	}
 	for name, op := range g.Operators {
 		c.shards = union(c.shards, op.Shards)
@@ -133,12 +139,14 @@ func (c *Coordinator) Update(now vtime.Mono) Update {
 			u.Loading[name] = cause.Or(u.Loading[name])
 		}
 	}
+	u.Loading = c.reasons.explain(u.Loading)
 	return u
 }
 
 // Step advances as far as the summaries allow.
 func (c *Coordinator) Step(now vtime.Mono) (a Actions) {
 	c.updateThrottled()
+	c.updateLagReasons()
 	if !c.publishing {
 		c.recover(now)
 		switch c.state.Phase {
@@ -213,7 +221,7 @@ func (c *Coordinator) recover(now vtime.Mono) {
 	}
 	if c.reopen {
 		c.reopen, c.recovered = false, true
-		c.state.Stalled = nil
+		c.state.Stalled, c.state.Targets = nil, nil
 		c.open(now)
 		c.setPending(now)
 	}
@@ -343,6 +351,8 @@ func (c *Coordinator) stepShut(now vtime.Mono) {
 	c.lagging = maps.Clone(c.loading)
 	maps.DeleteFunc(c.lagging, func(_ ident.Name, cause Delay) bool { return cause.LaggingSince == 0 })
 	c.loading = nil
+	clear(c.targets.revisions)
+	clear(c.targets.reached)
 	c.omitStalled()
 	c.addLoading()
 	c.state.Level = c.nextLevel()
@@ -355,6 +365,7 @@ func (c *Coordinator) stepDrain() {
 		return
 	}
 	c.addLoading()
+	c.addRevisions()
 	c.addOutdated()
 	if level := c.nextLevel(); level != 0 {
 		c.state.Level = level
@@ -375,32 +386,36 @@ func (c *Coordinator) nextLevel() (next int) {
 // addLoading omits from the epoch all that is downstream of the members that are loading.
 func (c *Coordinator) addLoading() {
 	for s := range c.answers {
-		if len(s.Loading) == 0 {
-			continue
+		if len(s.Loading) > 0 {
+			c.omit(s.Loading)
 		}
-		causes, omitted := make(map[ident.Name]Delay), make(map[ident.Name]bool)
-		maps.Copy(causes, c.loading)
-		maps.Copy(omitted, c.state.Loading)
-		var spread func(ident.Name, Delay)
-		spread = func(name ident.Name, cause Delay) {
-			if omitted[name] && causes[name].Or(cause) == causes[name] {
-				return
-			}
-			omitted[name], causes[name] = true, cause
-			for relay, readers := range c.group.Operators[name].Next {
-				if cause.LaggingSince != 0 && relay == c.group.EarlyExports[name] {
-					continue
-				}
-				for _, next := range readers {
-					spread(next, cause)
-				}
-			}
-		}
-		for _, name := range slices.Sorted(maps.Keys(s.Loading)) {
-			spread(name, s.Loading[name])
-		}
-		c.loading, c.state.Loading = causes, omitted
 	}
+}
+
+// omit removes some operators from the epoch, with all that is downstream of them.
+func (c *Coordinator) omit(nearest map[ident.Name]Delay) {
+	causes, omitted := make(map[ident.Name]Delay), make(map[ident.Name]bool)
+	maps.Copy(causes, c.loading)
+	maps.Copy(omitted, c.state.Loading)
+	var spread func(ident.Name, Delay)
+	spread = func(name ident.Name, cause Delay) {
+		if omitted[name] && causes[name].Or(cause) == causes[name] {
+			return
+		}
+		omitted[name], causes[name] = true, cause
+		for relay, readers := range c.group.Operators[name].Next {
+			if cause.LaggingSince != 0 && relay == c.group.EarlyExports[name] {
+				continue
+			}
+			for _, next := range readers {
+				spread(next, cause)
+			}
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(nearest)) {
+		spread(name, nearest[name])
+	}
+	c.loading, c.state.Loading = causes, omitted
 }
 
 // Stored reports that the last Actions.Store is durable.
@@ -417,6 +432,7 @@ func (c *Coordinator) Stored(now vtime.Mono) {
 	c.publishing, c.pending, c.urgent, c.recovered = false, false, false, false
 	c.state.Epoch++
 	c.open(now)
+	c.renewTargets()
 }
 
 // findDelay returns what keeps the epoch from being published.

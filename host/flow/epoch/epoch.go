@@ -74,6 +74,9 @@ type State struct {
 	Throttled map[ident.Name]Delay `json:",omitempty"`
 	// Stalled has the gates for which no round waits, because they could not shut.
 	Stalled map[ident.Name]Stall `json:",omitempty"`
+	// Targets has the lagging operators whose views advance without them rejoining. One with a TargetID defers
+	// all input from the moment that it sees that. One with zero should rejoin if a ShortRevision suffices.
+	Targets map[ident.Name]TargetID `json:",omitempty"`
 	// Backlogged means that a member has recently reported a backlog. Background work then slows down.
 	Backlogged bool `json:",omitempty"`
 	// Views has the result tables of the group that differ from Common, by the name of the operator. Common
@@ -100,7 +103,7 @@ type View struct {
 	// Pinned lists, in ascending order, the epochs that must stay readable: Published, Pass and those of
 	// running statements. It omits 0. An epoch before State.Epoch that is missing is never pinned again.
 	Pinned []Number `json:",omitempty"`
-	// Loading means that the table took no part in the group's last epoch.
+	// Loading means that the table lacks the rows of the group's last epoch.
 	Loading bool `json:",omitempty"`
 	// Lagging is Record.Lagging.
 	Lagging bool `json:",omitempty"`
@@ -144,6 +147,12 @@ type Report struct {
 	// LaggingSince, with Loading, is the domain time in nanoseconds at which an operator fell behind its
 	// input, or 0 if it loads for another reason.
 	LaggingSince int64
+	// LagReason is set in any round while an operator lags. It only explains a view that is loading anyway.
+	LagReason string
+	// Revision, with LaggingSince, is set by an operator that follows State.Targets. AtTarget means that all
+	// results up to its target are applied, and none beyond.
+	Revision RevisionCost
+	AtTarget bool
 	// LoadingRelays is like Loading for some outputs of a gate that shuts normally. It must not be changed.
 	LoadingRelays []ident.Name
 	// PartialRelays, with Done and LaggingSince, has the outputs that have got only a part of a

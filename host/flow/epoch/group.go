@@ -32,6 +32,9 @@ type Group struct {
 	// generation. A lag does not spread along it, so that a view that lags can be replaced. Those rows must be
 	// complete only after the switch.
 	EarlyExports map[ident.Name]ident.Name
+	// Rebuilding has the operators of pending generations, and LookupInputs those whose rows a lookup join reads.
+	// Neither a switch nor a lookup can use the rows of a target. Both are empty without a write log.
+	Rebuilding, LookupInputs map[ident.Name]bool
 	// SharesRecord lets one record stand for all tables that are up to date, so that the cost of an epoch does
 	// not grow with their number. It needs all nodes to be upgraded. Only the coordinator reads it.
 	SharesRecord bool
@@ -116,6 +119,10 @@ type Summary struct {
 	Cut Cut `json:",omitempty"`
 	// Loading has the nearest operators downstream of what is loading.
 	Loading map[ident.Name]Delay `json:",omitempty"`
+	// LagReasons has each Report.LagReason, with the title of its operator.
+	LagReasons map[ident.Name]string `json:",omitempty"`
+	// Revisions has the operators of this round of the drain that have set Report.Revision.
+	Revisions map[ident.Name]Revision `json:",omitempty"`
 	// Unshut has the gates that are not done, and are either stalled or should be.
 	Unshut map[ident.Name]Delay `json:",omitempty"`
 	// Changed lists the operators that the epoch has changed. It is set in a drain that omits some others.
@@ -141,7 +148,7 @@ type Update struct {
 	// Age is how long those changes had been waiting when the update was made, and Delay is why.
 	Age   time.Duration `json:",omitempty"`
 	Delay Delay         `json:",omitzero"`
-	// Loading has the cause for each operator in State.Loading. During a drain it also keeps the lags of the
-	// last epoch.
+	// Loading has the cause for each operator that is in State.Loading or at a target. During a drain it also
+	// keeps the lags of the last epoch.
 	Loading map[ident.Name]Delay `json:",omitempty"`
 }

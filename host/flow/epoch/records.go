@@ -165,7 +165,8 @@ func (c *Coordinator) nextRecord(table ident.Name) Record {
 	switch {
 	case !c.publishing:
 	case !c.state.Loading[table]:
-		r.Published, r.Loading, r.Lagging = c.state.Epoch, false, false
+		_, behind := c.targets.reached[table]
+		r.Published, r.Loading, r.Lagging = c.state.Epoch, behind, behind
 	case loading && !cause.KeepsEpoch, r.Published == 0 && cause.LaggingSince != 0:
 		r.Loading = true
 		r.Lagging = r.Lagging || cause.LaggingSince != 0

@@ -67,7 +67,10 @@ func Spec(plan *model.Aggregator) stateful.Spec {
 		if a.Set != nil {
 			spec.EntryBytes += int64(a.Set.Size())
 		}
+		// Only these aggregates may read their whole group for one result.
+		spec.Revises = spec.Revises || a.Kind == model.SQLAggregate && plan.Rows.Weighted() && !plan.EventTime
 	}
+	spec.Commutes = spec.Revises
 	return spec
 }
 

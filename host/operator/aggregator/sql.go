@@ -104,7 +104,9 @@ func (a *sqlAccumulator) addDetails(g *group, rows []uint32, weights stateful.We
 // appendResult writes the state too, because the cursors of quantiles move.
 func (a *sqlAccumulator) appendResult(dst []byte, g *group, _ []byte, _ *model.AggregatorCall) ([]byte, error) {
 	a.read(g)
+	before := a.entries.scanned
 	result, err := a.accumulator.AppendResult(dst)
+	g.step.Work += int64(a.entries.scanned-before)/scannedPerWork + int64(max(len(result)-len(dst), 0))/resultBytesPerWork
 	a.write(g)
 	return result, err
 }
@@ -119,6 +121,12 @@ type entryStore struct {
 
 // scannedPerStep is the number of visited entries after which a step leaves further groups to the next.
 const scannedPerStep = 1 << 18
+
+// One unit of stateful.Step.Work is so many visited entries, or bytes of a result.
+const (
+	scannedPerWork     = 4
+	resultBytesPerWork = 256
+)
 
 // subkeyOf returns the subkey of an entry. It is valid until the next call.
 func (s *entryStore) subkeyOf(key []byte) []byte {

@@ -17,6 +17,8 @@ const (
 	roundBytes = 2 << 20
 	// stepPairs ends a step in which the residual rejects most pairs, so that it does not hold the lane.
 	stepPairs = 1 << 20
+	// epochStepPairs replaces it where commits may wait for the step.
+	epochStepPairs = 1 << 16
 )
 
 // hashJoin joins each arriving row with the stored rows of the other side, and then stores it. The
@@ -190,6 +192,10 @@ func (j *hashJoin) absorb(s *stateful.Step, p *probe) bool {
 // that is in progress, and postpones those that have not started.
 func (j *hashJoin) joinProbes(s *stateful.Step) (yielded bool) {
 	s.State.Warm()
+	maxPairs := stepPairs
+	if s.Epoch != nil && !s.Temporary && j.tables[j.side].weight {
+		maxPairs = epochStepPairs
+	}
 	probes := j.probes
 	for len(probes) > 0 && !yielded {
 		cursor := probes[0].cursor
@@ -204,7 +210,7 @@ func (j *hashJoin) joinProbes(s *stateful.Step) (yielded bool) {
 			j.store(s, &probes[i], probes[i+1:complete])
 		}
 		probes = probes[complete:]
-		yielded = !tested || s.ShouldYield() || j.visited >= stepPairs
+		yielded = !tested || s.ShouldYield() || j.visited >= maxPairs
 	}
 	for i := range probes {
 		if p := &probes[i]; p.cursor != nil {

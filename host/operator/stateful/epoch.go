@@ -70,6 +70,9 @@ func (u *unit) followEpoch() {
 		u.lag.beginEpoch(u.lane.Now())
 	}
 	u.epoch = state
+	if u.op.config.Spec.Revises {
+		u.followTarget()
+	}
 	g.role, g.exhausted = port.Role(), false
 	switch {
 	case state == nil:
@@ -129,6 +132,9 @@ func (u *unit) reportEpoch(mayIdle bool) {
 
 	// The coordinator learns what is loading only from a drain, so a change needs an epoch.
 	loading := u.loadingReason(s)
+	if u.lag.active {
+		r.LagReason = loading
+	}
 	outage := loading != "" && !u.lag.active && u.op.config.Upstream.Lag() == origin.Unreachable
 	lookupBlocked := g.trackOutage(outage, u.lane.Now())
 	r.Pending = r.Pending || lookupBlocked != g.lookupBlocked
@@ -148,6 +154,7 @@ func (u *unit) reportEpoch(mayIdle bool) {
 		if u.lag.active {
 			r.LaggingSince = u.lag.since
 			r.Blocked = u.op.config.LagsForever
+			r.Revision, r.AtTarget = u.revisionCost(), u.lag.target.reached
 		}
 		if g.lookupBlocked {
 			r.Waiting, r.Blocked = r.Waiting+", and a source is down", true
@@ -252,7 +259,7 @@ func (u *unit) undrained(s status) (reason string, blocked bool) {
 		return "its state is being restored", false
 	}
 	for _, p := range u.outbox.parcels {
-		if !u.groupAwaits(p) || u.lag.active {
+		if !u.groupAwaits(p) || u.lag.active && !u.lag.target.reached {
 			continue
 		}
 		if p.attempts >= ack.BlockedAfter {

@@ -9,6 +9,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/zeebo/xxh3"
 
+	"github.com/nervix-go/nervix/host/flow/epoch"
 	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/lineage"
 	"github.com/nervix-go/nervix/host/model"
@@ -19,13 +20,21 @@ import (
 // maxTakenBytes ends a batch that is taken from an inputQueue.
 const maxTakenBytes = 1 << 20
 
+// deferredBit marks the keys that have a target.
+const deferredBit = 0x80
+
 // inputQueue has the rows that a unit has acknowledged, but not given to its machine. They have no order.
 // Equal rows share an entry, and a retraction cancels its insertion, so the queue has at most the old and
 // the new rows of its inputs.
 //
 // The entries are in tableQueued, in the branches of their rows. The key is side:u8 and a 128-bit digest
-// of the row, and the value is weight:u64 and the row without its weight.
+// of the row, and the value is weight:u64 and the row without its weight. A row that was deferred has
+// side|deferredBit and the target:u64 before its digest, so it merges only with rows of the same target.
 type inputQueue struct {
+	// target is the unit's current one, or 0. deferred counts its entries, which take leaves in the queue.
+	target   epoch.TargetID
+	deferred int64
+
 	// branches lists some that may have entries. It is filled again when it is empty.
 	branches []keyed.Branch
 
@@ -33,9 +42,38 @@ type inputQueue struct {
 	key, value []byte
 }
 
-// add stores the rows of an input of plan.
-func (q *inputQueue) add(s *Step, plan *model.Node, in *Input) {
+// due returns the number of entries that take can remove.
+func (q *inputQueue) due(state *keyed.Tables) int64 { return state.Count(tableQueued) - q.deferred }
+
+func (q *inputQueue) deferredPrefix(side byte) []byte {
+	return AppendWords([]byte{side | deferredBit}, int64(q.target))
+}
+
+// scanDue visits the entries of a side that are not deferred, until visit returns false.
+func (q *inputQueue) scanDue(state keyed.State, b keyed.Branch, side byte, visit func(key, value []byte) bool) {
+	more := true
+	scan := func(from, to []byte) {
+		if more {
+			state.Scan(b, tableQueued, from, to, false, func(key, value []byte) bool {
+				more = visit(key, value)
+				return more
+			})
+		}
+	}
+	scan([]byte{side | deferredBit}, q.deferredPrefix(side))
+	scan(PrefixEnd(q.deferredPrefix(side)), []byte{(side + 1) | deferredBit})
+	scan([]byte{side}, []byte{side + 1})
+}
+
+// add stores the rows of an input of plan. Under a target it defers them, unless they were taken before.
+func (q *inputQueue) add(s *Step, plan *model.Node, in *Input, takenBefore bool) {
 	input := &plan.Inputs[in.Index]
+	prefix := []byte{byte(input.Side)}
+	if q.target != 0 && !takenBefore {
+		prefix = q.deferredPrefix(byte(input.Side))
+		due := q.due(s.tables)
+		defer func() { q.deferred = s.tables.Count(tableQueued) - due }()
+	}
 	schema := model.RowSchema{Weight: model.NoField}
 	if at, weighted := input.Relay.Schema.Index(model.WeightField); weighted {
 		schema.Weight = at
@@ -46,7 +84,7 @@ func (q *inputQueue) add(s *Step, plan *model.Node, in *Input) {
 	for row, b := range in.All() {
 		q.value = q.fields.AppendRow(AppendWords(q.value[:0], 0), row)
 		digest := xxh3.Hash128(q.value[WordSize:]).Bytes()
-		q.key = append(append(q.key[:0], byte(input.Side)), digest[:]...)
+		q.key = append(append(q.key[:0], prefix...), digest[:]...)
 		stored, _ := s.State.Get(b, tableQueued, q.key)
 		earlier := ValueReader{Rest: stored}
 		q.put(s.State, b, q.key, int64(earlier.Fixed())+weights.At(row))
@@ -93,7 +131,7 @@ func (q *inputQueue) takeFrom(s *Step, b keyed.Branch, input *model.Input, limit
 	// An append-only input has no weights, so its entries yield one copy at a time.
 	var weights []int64
 	rows, side := rowcodec.NewDecoder(columnTypes), byte(input.Side)
-	s.State.Scan(b, tableQueued, []byte{side}, []byte{side + 1}, false, func(key, value []byte) bool {
+	q.scanDue(s.State, b, side, func(key, value []byte) bool {
 		q.value = append(q.value[:0], value...)
 		r := ValueReader{Rest: q.value}
 		stored, taken := int64(r.Fixed()), int64(1)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
+	"github.com/nervix-go/nervix/host/flow/epoch"
 	"github.com/nervix-go/nervix/host/flow/lanes"
 	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/ident"
@@ -22,7 +23,7 @@ import (
 type LagLimits struct {
 	// PerEpoch is the work that any epoch may take. Each of its input rows adds PerRow.
 	PerEpoch, PerRow int64
-	// RunnerDelay is how long a Runner or a WASM function may keep an epoch from closing.
+	// RunnerDelay is how long a Runner, a slow function or a join with much work may keep an epoch from closing.
 	RunnerDelay time.Duration
 }
 
@@ -37,9 +38,9 @@ const (
 	lagPacing = 100 * time.Millisecond
 	// takenPerQueued is how many rows a converging unit takes from its queue for each that it adds.
 	takenPerQueued = 2
-	// firstEpochDivisor lowers LagLimits.PerEpoch until a unit's first drain. Its view is usually loading then,
-	// so a lag costs its readers nothing.
-	firstEpochDivisor = 16
+	// timedWorkDivisor sets the fraction of LagLimits.PerEpoch beyond which work is also limited by its duration.
+	// Less work never causes a lag, however busy the machine is.
+	timedWorkDivisor = 16
 )
 
 const (
@@ -49,6 +50,7 @@ const (
 	slowJoinReason    = "it lags behind its inputs, because a function is slow for the pairs of a join"
 	rankerReason      = "it lags behind its input, because a row changes the ranks or window functions of many others"
 	orderedJoinReason = "it lags behind its inputs, because a row changes the matches of many others"
+	aggregatorReason  = "it lags behind its input, because an aggregate reads a large group again for each change"
 	expanderReason    = "it lags behind its input, because a series or UNNEST makes many rows from each row"
 )
 
@@ -59,6 +61,8 @@ type lagState struct {
 	epochAt             vtime.Mono
 	// delay is how long that epoch has waited for a Runner, or for each Evaluation.
 	delay time.Duration
+	// timedFrom is when its work began to be timed, or zero.
+	timedFrom vtime.Mono
 
 	active, diskLow bool
 	// since is the domain time at which the unit began to lag.
@@ -73,11 +77,12 @@ type lagState struct {
 
 	buffer   bufferLag
 	revision revisionLag
+	target   targetLag
 }
 
 func (g *lagState) beginEpoch(now vtime.Mono) {
 	g.work, g.queued, g.taken, g.epochAt = 0, 0, 0, now
-	g.delay = 0
+	g.delay, g.timedFrom = 0, vtime.Mono{}
 }
 
 // owesWork reports whether the drain of the epoch waits for another step.
@@ -114,14 +119,21 @@ func (u *unit) lags(now vtime.Logical) bool {
 		return config.Spec.Commutes
 	}
 	slowFunction := slowReader || g.delay > u.op.lagLimits().RunnerDelay
-	overworked := slowFunction || u.epoch != nil && u.exceedsWorkLimit()
+	hasInput := u.input.In != nil && u.group.stage == collecting
+	expectsLongStep := hasInput && g.revision.longStep && !u.awaitsPublication()
+	overworked := slowFunction || expectsLongStep || u.epoch != nil && u.exceedsWorkLimit()
 	if overworked && (config.MayLag == nil || !config.MayLag()) {
 		overworked, g.work = false, 0
 	}
-	overworked = overworked || u.runner.detached != nil
+	overworked = overworked || u.runner.detached != nil || hasInput && u.queue.target != 0
 	if overworked || config.LagsForever || u.state.Count(tableQueued) > 0 { // the last after a restart
 		g.active, g.since, g.drained, g.batchRows = true, now.NS(), false, 1
+		last := g.revision
 		g.revision = revisionLag{work: g.work}
+		if expectsLongStep {
+			g.revision.work = last.lastWork
+			u.backgroundAt = u.lane.Now().Add(min(max(u.backgroundAt.Sub(u.lane.Now()), longStepDelay), lagPacing))
+		}
 		u.group.changed = true
 	}
 	return g.active
@@ -145,10 +157,16 @@ func (u *unit) exceedsWorkLimit() bool {
 	if u.op.config.Spec.Revises && excess > limits.PerEpoch/revisionDivisor {
 		return excess > limits.PerEpoch || !u.awaitsPublication()
 	}
-	if u.group.drainedRound == 0 {
-		return excess > limits.PerEpoch/firstEpochDivisor
+	if excess <= limits.PerEpoch/timedWorkDivisor {
+		return false
 	}
-	return excess > limits.PerEpoch
+	// Before its first drain the view is usually loading, so a lag costs its readers nothing.
+	if u.group.drainedRound == 0 || excess > limits.PerEpoch {
+		return true
+	}
+	now := osclock.Mono()
+	u.lag.timedFrom = cmp.Or(u.lag.timedFrom, now)
+	return now.Sub(u.lag.timedFrom) > limits.RunnerDelay && !u.awaitsPublication()
 }
 
 // workBehind is work for a unit that lags.
@@ -177,13 +195,16 @@ func (u *unit) workBehind(l *lanes.Lane, now vtime.Logical) (more bool) {
 		u.group.exhausted = true
 		return !held && u.sendPortion(l, now)
 	}
+	if g.target.finished && u.queue.deferred > 0 {
+		return u.stayAtTarget(l, now)
+	}
 	owesWork, advance := g.owesWork, u.applyQueued
 	if u.op.config.Spec.Revises {
 		owesWork, advance = g.owesRevision, u.continueCycle
 	}
 	owed := draining && !held && owesWork(u.op.lagLimits())
 	u.group.exhausted = !owed
-	if held || !owed && l.Now().Before(u.backgroundAt) {
+	if held || !owed && l.Now().Before(u.backgroundAt) && !u.revisionEnds() {
 		return false
 	}
 	if u.outbox.bytes >= maxLagOutboxBytes {
@@ -192,10 +213,14 @@ func (u *unit) workBehind(l *lanes.Lane, now vtime.Logical) (more bool) {
 	}
 	began := osclock.Mono()
 	if !u.fireTimers(l, now) && !advance(l, now) {
-		u.endLag()
+		g.target.finished = u.queue.deferred > 0
+		if !g.target.finished {
+			u.endLag()
+		}
 		return true
 	}
-	if ended := osclock.Mono(); ended.Sub(g.epochAt) < lagPacing {
+	if began.Sub(g.epochAt) < lagPacing {
+		ended := osclock.Mono()
 		delay := min(backgroundDelayFactor*ended.Sub(began), maxBackgroundDelay)
 		u.backgroundAt = ended.Add(max(delay, minTimerWait))
 	}
@@ -205,6 +230,8 @@ func (u *unit) workBehind(l *lanes.Lane, now vtime.Logical) (more bool) {
 func (u *unit) endLag() {
 	u.lag.active, u.lag.diskLow, u.lag.work, u.lag.delay = false, false, 0, 0
 	u.group.changed, u.group.exhausted = true, false
+	u.lag.target.reached = false
+	u.lag.revision.longStep = u.op.built.Ref.Kind == ident.KindAggregator && u.revisionCost() > epoch.ShortRevision
 	if u.epoch != nil {
 		u.lag.revision.caughtUpIn = u.epoch.Epoch
 	}
@@ -221,6 +248,8 @@ func (u *unit) queueLagReason() string {
 		return expanderReason
 	case u.op.built.Ref.Kind == ident.KindRanker:
 		return rankerReason
+	case u.op.built.Ref.Kind == ident.KindAggregator:
+		return aggregatorReason
 	case config.Spec.Revises:
 		return orderedJoinReason
 	case u.op.built.SlowCalls:
@@ -232,7 +261,7 @@ func (u *unit) queueLagReason() string {
 // owesFailures reports whether the next drain has failed results to report. A unit that works through its
 // queue keeps them, because the rest of the queue may retract them before any reader misses them.
 func (u *unit) owesFailures() bool {
-	return u.state.Count(tableTentative) > 0 && !(u.lag.active && u.op.config.Spec.Commutes)
+	return u.state.Count(tableTentative) > 0 && !(u.lag.active && u.op.config.Spec.Commutes && !u.lag.target.reached)
 }
 
 // OutOfSpace reports whether the operator lags, and has stopped because the disk is nearly full.
@@ -247,7 +276,7 @@ func (u *unit) queueInput(l *lanes.Lane, now vtime.Logical) {
 		u.apply(l, now, func(s *Step, in *Input) {
 			s.queuesInput = true
 			if !u.op.config.LagsForever {
-				u.queue.add(s, u.op.built, in)
+				u.queue.add(s, u.op.built, in, u.lag.applying)
 			}
 		})
 	}
@@ -257,7 +286,7 @@ func (u *unit) queueInput(l *lanes.Lane, now vtime.Logical) {
 // machine postpones return to the queue before the next commit.
 func (u *unit) applyQueued(l *lanes.Lane, now vtime.Logical) bool {
 	g := &u.lag
-	if u.state.Count(tableQueued) == 0 {
+	if u.queue.due(u.state) == 0 {
 		return false
 	}
 	var index int

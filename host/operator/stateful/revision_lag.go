@@ -3,6 +3,8 @@
 package stateful
 
 import (
+	"time"
+
 	"github.com/nervix-go/nervix/host/flow/epoch"
 	"github.com/nervix-go/nervix/host/flow/lanes"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
@@ -12,8 +14,9 @@ import (
 // that lags works in cycles: it applies the rows that were queued when the cycle began, and then lets the machine
 // revise its results.
 //
-// If writers add rows during every cycle, the queue is never empty at its end. So after backgroundCycles,
-// one epoch waits until the unit has caught up, provided that a cycle takes less than LagLimits.PerEpoch.
+// If writers add rows during every cycle, the queue is never empty at its end. The coordinator then sets targets;
+// see targetLag. Where those do not serve all readers, one epoch waits after backgroundCycles until the unit has
+// caught up, provided that a cycle takes less than LagLimits.PerEpoch.
 
 // revisionDivisor lowers LagLimits.PerEpoch for the start of such a lag. A revised result is stored, and so takes
 // much longer than a pair of a join.
@@ -21,6 +24,9 @@ const revisionDivisor = 64
 
 // backgroundCycles lets a short burst of commits pass without any of them waiting.
 const backgroundCycles = 2
+
+// longStepDelay lets the commit that has caused a long step return before that occupies the lane.
+const longStepDelay = 10 * time.Millisecond
 
 // revisionLag is what a unit needs besides lagState under Spec.Revises.
 type revisionLag struct {
@@ -31,13 +37,40 @@ type revisionLag struct {
 	cycles         int // completed in this lag
 	// caughtUpIn is the epoch in which the last lag ended, or 0.
 	caughtUpIn epoch.Number
+	// longStep means that the last lag has ended with a long revision that may have been a single step. The unit
+	// would notice the next one too late, so it lags as soon as it has input.
+	longStep bool
 }
 
 // owesRevision is owesWork under Spec.Revises. The epoch may have to finish one cycle and run another.
 func (g *lagState) owesRevision(limits LagLimits) bool {
 	r := &g.revision
-	keptBehind := r.cycles >= backgroundCycles && g.queued > 0
-	return keptBehind && max(r.work, r.lastWork) < limits.PerEpoch && g.work < 2*limits.PerEpoch
+	limit := limits.PerEpoch
+	if g.target.offered {
+		limit /= revisionDivisor
+	}
+	keptBehind := r.cycles >= backgroundCycles && g.queued > 0 && !g.target.set
+	return keptBehind && max(r.work, r.lastWork) < limit && g.work < 2*limit
+}
+
+// revisionCost returns epoch.Report.Revision.
+func (u *unit) revisionCost() epoch.RevisionCost {
+	work, limit := max(u.lag.revision.work, u.lag.revision.lastWork), u.op.lagLimits().PerEpoch
+	switch {
+	case !u.op.config.Spec.Revises || u.op.config.LagsForever:
+		return 0
+	case work >= limit:
+		return epoch.ExcessiveRevision
+	case work >= limit/revisionDivisor:
+		return epoch.LongRevision
+	}
+	return epoch.ShortRevision
+}
+
+// revisionEnds reports whether the last cycle needs no further step, so that pacing would only delay its readers.
+func (u *unit) revisionEnds() bool {
+	return u.op.config.Spec.Revises && u.queue.due(u.state) == 0 && !u.hasChanges() && !u.step.Again &&
+		u.status.nextDomain == never
 }
 
 // awaitsPublication reports whether the unit has caught up, but its view has had no epoch since. All units of the
@@ -57,7 +90,7 @@ func (u *unit) revisesInShortSteps() bool {
 // continueCycle runs the next step of a cycle whose timers have fired. It reports false if the unit has caught up.
 func (u *unit) continueCycle(l *lanes.Lane, now vtime.Logical) bool {
 	g, r := &u.lag, &u.lag.revision
-	queued := u.state.Count(tableQueued)
+	queued := u.queue.due(u.state)
 
 	// Once the cycle has all its rows, finish the work that the machine has deferred, and begin the next.
 	if r.rowsLeft <= 0 || queued == 0 {

@@ -44,6 +44,11 @@ var stages = []*stage{
 		},
 	},
 	{
+		name:   "list",
+		sql:    "SELECT k, unnest(amounts) AS amount FROM (SELECT k, list(amount ORDER BY amount) AS amounts FROM %s GROUP BY k) l",
+		amount: func(own int, _ []int) (int, bool) { return own, true },
+	},
+	{
 		name:   "function",
 		sql:    "SELECT k, amount + levenshtein(amount::VARCHAR, 'x') AS amount FROM %s",
 		amount: func(own int, _ []int) (int, bool) { return own + len(strconv.Itoa(own)), true },

@@ -4,10 +4,13 @@ package changes
 
 import (
 	"fmt"
+	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/nervix-go/nervix/internal/soak"
 	"github.com/nervix-go/nervix/test/kit/nodes"
+	"github.com/nervix-go/nervix/test/kit/pgclient"
 )
 
 const relationStatus = "(SELECT status, detail FROM nervix.relations)"
@@ -57,6 +60,39 @@ func TestRevisingViewsLagAndAdvance(t *testing.T) {
 			f.Do("SET consistency = DEFAULT")
 			nodes.Equal(t, f.view(commitsSeen), fmt.Sprint("n=", commits))
 		})
+	}
+}
+
+// The writer never pauses. Queries must still see its commits, and the views and their table at one epoch.
+func TestLaggingViewsAreReadAtTheirTargets(t *testing.T) {
+	soak.Only(t, "revises 12,000 results several times")
+	f := start(t)
+	f.Script("CREATE TABLE ids (id BIGINT PRIMARY KEY)", "INSERT INTO ids SELECT i FROM range(80000) r(i)",
+		"CREATE VIEW ranked AS SELECT id, rank() OVER (ORDER BY id) - 1 AS n FROM ids WHERE id < 12000",
+		"CREATE VIEW joined AS SELECT length(string_agg('x', '' ORDER BY id)) - 80000 AS n FROM ids",
+		"SELECT count(*) FROM ranked, joined")
+
+	var commits atomic.Int64
+	var done atomic.Bool
+	var writer sync.WaitGroup
+	defer writer.Wait()
+	defer done.Store(true)
+	conn := pgclient.Connect(t, pgclient.URL(f.Node, "d"))
+	writer.Go(func() {
+		for ; !done.Load(); commits.Add(1) {
+			if _, err := conn.Try(fmt.Sprintf("INSERT INTO ids VALUES (%d)", -1-commits.Load())); err != nil {
+				t.Error(err)
+				return
+			}
+		}
+	})
+	f.awaitEqual(func() []string {
+		return []string{"n=2", f.view("(SELECT count(*) AS n FROM nervix.relations WHERE status = 'lagging')")}
+	})
+	const ranked, joined = "(SELECT n FROM ranked WHERE id = 0)", "(SELECT n FROM joined)"
+	for _, views := range [][2]string{{ranked, ranked}, {joined, joined}, {ranked, joined}} {
+		nodes.Equal(t, f.view(fmt.Sprintf(`(SELECT n >= %d AND n = %s AND n = %s AS ok
+			FROM (SELECT count(*) AS n FROM ids WHERE id < 0))`, commits.Load(), views[0], views[1])), "ok=true")
 	}
 }
 

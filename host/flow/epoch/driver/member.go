@@ -64,7 +64,8 @@ func (m *member) Report(r epoch.Report) {
 	if send {
 		s.sendLocked(g)
 	}
-	g.stale = g.stale || r.Rows != old.Rows || r.Marked != old.Marked || r.Waiting != old.Waiting
+	g.stale = g.stale || r.Rows != old.Rows || r.Marked != old.Marked || r.Waiting != old.Waiting ||
+		r.LagReason != old.LagReason
 }
 
 // Resume implements epoch.Member. It leaves the report that the member would have made in this round,
@@ -172,6 +173,9 @@ func (g *localGroup) summarize() epoch.Summary {
 			continue
 		}
 		m.addCongestion(&s)
+		if r.LagReason != "" {
+			put(&s.LagReasons, name, m.port.operator.Load().Title+": "+r.LagReason)
+		}
 		if g.WriteLog != "" {
 			m.addStall(&s)
 		}
@@ -255,7 +259,7 @@ func (m *member) addTo(s *epoch.Summary) {
 	s.Cut.Extend(r.Cut)
 	for relay, readers := range m.port.operator.Load().Next {
 		stillLoading := r.MayBeLoading && !m.port.group.leadToReadable(readers, map[ident.Name]bool{})
-		if r.Loading || stillLoading || slices.Contains(r.LoadingRelays, relay) {
+		if r.Loading && !r.AtTarget || stillLoading || slices.Contains(r.LoadingRelays, relay) {
 			for _, name := range readers {
 				s.Loading[name] = s.Loading[name].Or(m.delay("it is loading"))
 			}
@@ -265,6 +269,10 @@ func (m *member) addTo(s *epoch.Summary) {
 		for _, name := range m.port.operator.Load().Readers[serial] {
 			s.Loading[name] = s.Loading[name].Or(m.delay("it is sending its stored rows"))
 		}
+	}
+	if r.Revision != 0 {
+		own := epoch.Revision{Cost: r.Revision, Working: !r.AtTarget, Cause: m.delay("")}
+		put(&s.Revisions, m.port.name, s.Revisions[m.port.name].Merge(own))
 	}
 	if len(r.PartialRelays) > 0 {
 		m.addPartial(s)

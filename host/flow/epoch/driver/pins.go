@@ -24,6 +24,8 @@ type PinID uint64
 type pin struct {
 	snapshot epoch.Snapshot
 	expiry   osclock.Deadline
+	// read is set until the statement has got its snapshot.
+	read *targetRead
 }
 
 // Pin returns the published epochs of some tables, and keeps them readable until Unpin or for epoch.MaxPin.
@@ -38,6 +40,7 @@ func (s *Service) Pin(ctx context.Context, id PinID, tables []ident.Name, option
 		if changed == nil {
 			return snapshot, err
 		}
+		s.awaitTarget(id, tables, optional)
 		select {
 		case <-changed:
 		case <-ctx.Done():
@@ -106,6 +109,10 @@ func (s *Service) tryPin(
 	defer s.mu.Unlock()
 	if s.stopped {
 		return nil, nil, ErrStopped
+	}
+	if p := s.pins[id]; p.read.complete() {
+		s.pins[id] = pin{snapshot: p.snapshot, expiry: osclock.After(epoch.MaxPin)}
+		return p.snapshot, nil, nil
 	}
 	snapshot := epoch.Snapshot{}
 	for _, table := range tables {

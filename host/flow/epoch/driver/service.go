@@ -253,7 +253,11 @@ func (s *Service) storedLocked(g *coordinated, records map[string]epoch.Record) 
 		return
 	}
 	s.updatePinsLocked(g)
+	advancesReads := g.Publishing() && g.HasTargets()
 	g.Stored(osclock.Mono())
+	if advancesReads {
+		s.advanceReadsLocked(g)
+	}
 	g.notifyStored()
 	s.stepLocked(g)
 }

@@ -65,6 +65,8 @@ type localGroup struct {
 	active []*member
 	// tables has the names of the ports of result tables.
 	tables map[ident.Name]bool
+	// laggedBefore has the inputs of lookups that were lagging in their previous group.
+	laggedBefore map[ident.Name]bool
 	// newest is epoch.Summary.Newest.
 	newest epoch.Number
 	// state is that of update once the coordinator has sent one. It may be read without the lock.
@@ -173,13 +175,16 @@ func (s *Shard) Configure(groups []*epoch.Group, ports []*Port, observed ...*epo
 	defer func() { wakeAll(woken) }()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	previous := s.groups
+	previous, previousOf := s.groups, s.byOperator
 	s.groups, s.byOperator = make(map[epoch.GroupID]*localGroup), make(map[ident.Name]*localGroup)
 	for group, ports := range portsOf {
 		g := previous[group.ID]
 		if g == nil || !slices.Equal(g.ports, ports) {
 			g = s.newGroupLocked(group, ports)
 			woken = append(woken, g.active...)
+			for name := range group.LookupInputs {
+				put(&g.laggedBefore, name, previousOf[name].lagging(name))
+			}
 		}
 		s.groups[g.ID] = g
 		for name := range g.Operators {

@@ -3,6 +3,7 @@
 package driver
 
 import (
+	"slices"
 	"time"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
@@ -70,17 +71,22 @@ func (s *Shard) Status(table ident.Name) (status epoch.Status, ok bool) {
 func (s *Shard) Lagging(operators []ident.Name) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, name := range operators {
-		g := s.byOperator[name]
-		if g == nil {
-			continue
-		}
-		cause := g.update.Loading[name]
-		if cause.LaggingSince != 0 && !cause.Blocked && !cause.KeepsEpoch {
-			return true
-		}
+	return slices.ContainsFunc(operators, func(name ident.Name) bool { return s.byOperator[name].lagging(name) })
+}
+
+// lagging is Shard.Lagging for one operator. g may be nil.
+func (g *localGroup) lagging(name ident.Name) bool {
+	if g == nil {
+		return false
 	}
-	return false
+	if g.update.State.Phase == epoch.Unknown {
+		return g.laggedBefore[name]
+	}
+	cause, known := g.update.Loading[name]
+	if !known { // a new coordinator has only the records until its first drain
+		return g.update.State.View(name).Lagging
+	}
+	return cause.LaggingSince != 0 && !cause.Blocked && !cause.KeepsEpoch
 }
 
 func readable(v epoch.View) bool { return v.Published != 0 && !v.Loading }

@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package epoch
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/nervix-go/nervix/host/kernel/ident"
+)
+
+// lagReasons names the lags inside views that are still loading. Those are not drained, so their status would
+// otherwise name only the table that sends its rows.
+type lagReasons struct {
+	// reported is by lagging operator, and downstream by the operators behind those.
+	reported, downstream map[ident.Name]string
+}
+
+// updateLagReasons follows Summary.LagReasons.
+func (c *Coordinator) updateLagReasons() {
+	var reported map[ident.Name]string
+	for _, shard := range c.shards {
+		reasons := c.summaries[shard].LagReasons
+		if reported == nil {
+			reported = maps.Clone(reasons)
+		} else {
+			maps.Copy(reported, reasons)
+		}
+	}
+	if maps.Equal(reported, c.reasons.reported) {
+		return
+	}
+	c.reasons = lagReasons{reported: reported, downstream: make(map[ident.Name]string)}
+	visited := make(map[ident.Name]bool)
+	for _, lagging := range slices.Sorted(maps.Keys(reported)) {
+		for _, name := range c.addDownstream(visited, lagging) {
+			c.reasons.downstream[name] = reported[lagging]
+		}
+	}
+	c.changed = true
+}
+
+// explain returns the causes with the reason of each ordinary load replaced by that of a lag upstream.
+func (r *lagReasons) explain(causes map[ident.Name]Delay) map[ident.Name]Delay {
+	cloned := false
+	for name, reason := range r.downstream {
+		cause, loading := causes[name]
+		if !loading || cause.Blocked || cause.LaggingSince != 0 {
+			continue
+		}
+		if !cloned {
+			causes, cloned = maps.Clone(causes), true
+		}
+		cause.Reason = reason
+		causes[name] = cause
+	}
+	return causes
+}
