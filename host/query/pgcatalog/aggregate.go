@@ -76,14 +76,13 @@ func (b *binder) bindAggregate(e *syntax.Expr, s *scope) *expr {
 	a := aggregateCall{Expr: e, function: f, filter: b.bindConditions(e.Filter, s)}
 	a.order, a.inputs = b.bindOrder(e.OrderBy, args, s)
 	p.aggregates = append(p.aggregates, a)
-	if isNumeric && result == float8Type { // both are held as a float64, and a cast would lose digits
+	switch {
+	case isNumeric && result == int8Type:
+		result = wholeNumericType
+	case isNumeric:
 		result = numericType
 	}
-	column := p.aggregateResults.column(len(p.aggregates)-1, result)
-	if isNumeric {
-		return b.convert(column, numericType)
-	}
-	return column
+	return p.aggregateResults.column(len(p.aggregates)-1, result)
 }
 
 // returnsNumeric reports whether an aggregate is a sum or average whose type in PostgreSQL is numeric.

@@ -30,7 +30,7 @@ func (t *pgType) wireType() *pgType {
 		return t
 	case t.class == arrayClass && !t.element.isVector():
 		return t.element.wireType().array
-	case t == numericType:
+	case t == numericType, t == wholeNumericType:
 		return float8Type
 	}
 	return textType
@@ -48,7 +48,7 @@ func (f field) column() query.Column {
 // resultColumn is column for a result. In PostgreSQL's dialect, a numeric keeps its type.
 func (f field) resultColumn(postgres bool) query.Column {
 	column := f.column()
-	if !postgres || f.typ != numericType && f.typ != numericType.array {
+	if !postgres || !f.typ.hasNumerics() {
 		return column
 	}
 	column.OID, column.Type, column.Padded = uint32(f.typ.oid), types.DecimalOf(numericDigits, numericScale), true
@@ -80,7 +80,11 @@ func (x *execution) resultOf(p plan, postgres bool) *result {
 	for r := range p.rows {
 		x.hold(rowSize(r))
 		for i, f := range p.fields {
-			appendValue(builders[i], x.cast(r[i], f.typ, f.typ.wireType()))
+			v := r[i]
+			if !f.typ.hasNumerics() {
+				v = x.cast(v, f.typ, f.typ.wireType())
+			}
+			appendValue(builders[i], v)
 		}
 		count++
 	}
@@ -111,7 +115,7 @@ func appendValue(builder array.Builder, v value) {
 	case *array.Float64Builder:
 		builder.Append(v.(float64))
 	case *array.Decimal128Builder:
-		builder.Append(resultNumeric(v.(float64)))
+		builder.Append(resultNumeric(v))
 	case *array.StringBuilder:
 		builder.Append(v.(string))
 	case *array.TimestampBuilder:

@@ -75,7 +75,9 @@ func failRange(t *pgType) { fail(fault.ValueRange, "%s out of range", t) }
 // checkRange returns n as a value of an integer type. A negative OID wraps around.
 func checkRange(n int64, t *pgType) int64 {
 	switch {
-	case t == int8Type, t == int4Type && n == int64(int32(n)), t.length == 2 && n == int64(int16(n)):
+	case t == int8Type, t == wholeNumericType:
+		return n
+	case t == int4Type && n == int64(int32(n)), t.length == 2 && n == int64(int16(n)):
 		return n
 	case t == int4Type, t.length == 2, n < math.MinInt32, n > math.MaxUint32:
 		failRange(t)

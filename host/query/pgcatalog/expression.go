@@ -13,7 +13,7 @@ import (
 
 func (b *binder) bind(e *syntax.Expr, s *scope) *expr {
 	bound := b.bindByKind(e, s)
-	if bound.typ.class == floatClass && e.Kind != syntax.Column {
+	if (bound.typ.class == floatClass || bound.typ == wholeNumericType) && e.Kind != syntax.Column {
 		b.x.computesFractions = true
 	}
 	return bound

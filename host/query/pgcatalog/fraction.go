@@ -43,7 +43,11 @@ const numericDigits, numericScale = 38, 16
 
 // resultNumeric converts a numeric for a result. It rounds only values that use all digits of the float, as
 // quotients do.
-func resultNumeric(f float64) decimal128.Num {
+func resultNumeric(v value) decimal128.Num {
+	if whole, ok := v.(int64); ok {
+		return decimal128.FromI64(whole).IncreaseScaleBy(numericScale)
+	}
+	f := v.(float64)
 	exact := decimalOf(f)
 	places, _ := exact.FloatPrec()
 	isShort := strings.IndexByte(strconv.FormatFloat(math.Abs(f), 'e', -1, 64), 'e') < 15

@@ -25,6 +25,11 @@ func (b *binder) bindOperator(e *syntax.Expr, args []*expr) *expr {
 	if e.Name == "||" {
 		return b.bindConcatenation(e, args)
 	}
+	for i, arg := range args { // a quotient or an untyped operand may have a fraction
+		if arg.typ == wholeNumericType && (e.Name == "/" || args[1-i].typ == unknownType) {
+			args[i] = b.convert(arg, numericType)
+		}
+	}
 	var result *pgType
 	var apply func(left, right value) value
 	if t := commonType(args[0].typ, args[1].typ); t != nil {

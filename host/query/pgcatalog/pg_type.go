@@ -60,6 +60,15 @@ var (
 	unknownType = typesByName["unknown"]
 )
 
+// wholeNumericType is a numeric without decimal places, such as a sum of bigints. It is held as an
+// int64, so its digits and its text are exact.
+var wholeNumericType = func() *pgType {
+	whole, array := *numericType, *numericType.array
+	whole.class, whole.array = intClass, &array
+	array.element = &whole
+	return &whole
+}()
+
 func loadTypes() (all []*pgType, byName map[string]*pgType, byOID map[int64]*pgType) {
 	for line := range strings.Lines(typeList) {
 		if line[0] == '#' {
@@ -128,6 +137,11 @@ func (t *pgType) String() string { return t.sqlName }
 
 func (t *pgType) isNumber() bool { return t.class == intClass || t.class == floatClass }
 
+// hasNumerics reports whether clients know t as numeric, or as an array of that.
+func (t *pgType) hasNumerics() bool {
+	return t.oid == numericType.oid || t.oid == numericType.array.oid
+}
+
 // isAlias reports whether t is an OID that reads and prints as a name, such as regclass.
 func (t *pgType) isAlias() bool { return strings.HasPrefix(t.name, "reg") }
 
@@ -175,8 +189,11 @@ func (t *pgType) numberRank() int {
 	name := t.name
 	if t.isAlias() {
 		name = "regclass"
+	} else if t == wholeNumericType {
+		name = "whole"
 	}
-	return slices.Index([]string{"int2", "int4", "int8", "xid", "oid", "regclass", "numeric", "float4", "float8"}, name)
+	order := []string{"int2", "int4", "int8", "xid", "oid", "regclass", "whole", "numeric", "float4", "float8"}
+	return slices.Index(order, name)
 }
 
 // commonType returns the type to which both convert implicitly, or nil.
