@@ -120,10 +120,10 @@ func (acc *Accumulator) addWeight(change entry) {
 			return
 		}
 	}
-	if acc.Leaders != nil {
-		acc.noteChange(e.key[:e.primarySize])
-	}
 	added := a.copies(e.weight+change.weight) - a.copies(e.weight)
+	if acc.Leaders != nil {
+		acc.noteChange(e.key[:e.primarySize], added)
+	}
 	if added != 0 {
 		acc.addToTotals(e.value(), added)
 	}

@@ -15,13 +15,9 @@ import (
 
 // distinctValues yields the first entry of each distinct value, with the weight of all of them. It is valid
 // until the next.
-func (acc *Accumulator) distinctValues(yield func(*entry) bool) { acc.distinctValuesFrom(nil, yield) }
-
-// distinctValuesFrom is distinctValues from a primary key on.
-func (acc *Accumulator) distinctValuesFrom(primary []byte, yield func(*entry) bool) {
+func (acc *Accumulator) distinctValues(yield func(*entry) bool) {
 	var first entry
-	entries := func(yield func(entry) bool) { acc.scan(primary, false, yield) }
-	for e := range entries {
+	for e := range acc.entries {
 		if first.weight > 0 && bytes.Equal(e.key[:e.primarySize], first.key[:first.primarySize]) {
 			first.weight = acc.aggregate.copies(first.weight + e.weight)
 			continue

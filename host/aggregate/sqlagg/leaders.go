@@ -3,7 +3,6 @@
 package sqlagg
 
 import (
-	"bytes"
 	"slices"
 )
 
@@ -13,6 +12,8 @@ const (
 	// A scan keeps maxLeaders values, if they are within maxLeaderBytes. So must be the changed values.
 	maxLeaders     = 32
 	maxLeaderBytes = 64 << 10
+	// minCountedEntries is the number of entries from which the weight of a value is remembered.
+	minCountedEntries = 32
 )
 
 // Leaders remembers the most frequent values of a large group, so that `mode` rereads only the values that
@@ -25,11 +26,21 @@ type Leaders struct {
 	// changed has the primary keys of the values whose entries have changed since top was computed.
 	changed      map[string]struct{}
 	changedBytes int
+	// weights has the current weight of values with many entries, by primary key. Under ORDER BY, a value
+	// has an entry for each sort key. The keys take weightBytes, which is at most maxLeaderBytes.
+	weights     map[string]int64
+	weightBytes int
 }
 
 // noteChange records that a value's weight has changed. After many changes, a scan is cheap enough.
-func (acc *Accumulator) noteChange(primary []byte) {
+func (acc *Accumulator) noteChange(primary []byte, added int64) {
 	l := acc.Leaders
+	if _, ok := l.weights[string(primary)]; ok {
+		l.weights[string(primary)] += added
+	}
+	if _, ok := l.changed[string(primary)]; ok {
+		return
+	}
 	l.changed[string(primary)] = struct{}{}
 	l.changedBytes += len(primary)
 	if l.changedBytes > maxLeaderBytes {
@@ -78,19 +89,44 @@ func (acc *Accumulator) rereadChanged(l *Leaders) {
 		_, changed := l.changed[string(e.key[:e.primarySize])]
 		return changed
 	})
-	for text := range l.changed {
-		primary := []byte(text)
-		acc.distinctValuesFrom(primary, func(e *entry) bool {
-			if bytes.Equal(e.key[:e.primarySize], primary) {
-				l.offer(acc.aggregate, e, maxLeaders)
-			}
-			return false
-		})
+	for primary := range l.changed {
+		if e := acc.readValue(l, primary); e.weight > 0 {
+			l.offer(acc.aggregate, &e, maxLeaders)
+		}
 	}
 	l.changed, l.changedBytes = map[string]struct{}{}, 0
 }
 
-// findLeaders scans the group, and keeps the result in acc.Leaders if it has many values.
+// readValue returns the first entry of a value, with the weight of all of them. That is 0 if it has none.
+func (acc *Accumulator) readValue(l *Leaders, primary string) (first entry) {
+	weight, known := l.weights[primary]
+	entries := 0
+	acc.scan([]byte(primary), false, func(e entry) bool {
+		if string(e.key[:e.primarySize]) != primary {
+			return false
+		}
+		if entries == 0 {
+			first.copyFrom(&e)
+		}
+		entries++
+		if !known {
+			weight += e.weight
+		}
+		return !known
+	})
+	switch {
+	case known && weight == 0:
+		delete(l.weights, primary)
+		l.weightBytes -= len(primary)
+	case entries >= minCountedEntries && l.weightBytes+len(primary) <= maxLeaderBytes:
+		l.weights[primary] = weight
+		l.weightBytes += len(primary)
+	}
+	first.weight = acc.aggregate.copies(weight)
+	return first
+}
+
+// findLeaders scans the group, and keeps the result in acc.Leaders if it may have many entries.
 func (acc *Accumulator) findLeaders() *Leaders {
 	l, values, limit := new(Leaders), 0, maxLeaders
 	if acc.count < minLeaderValues {
@@ -101,8 +137,8 @@ func (acc *Accumulator) findLeaders() *Leaders {
 		values++
 	}
 	acc.Leaders = nil
-	if values >= minLeaderValues {
-		l.changed = map[string]struct{}{}
+	if values >= minLeaderValues || len(acc.aggregate.Order) > 0 && acc.count >= minLeaderValues {
+		l.changed, l.weights = map[string]struct{}{}, map[string]int64{}
 		acc.Leaders = l
 	}
 	return l

@@ -39,3 +39,26 @@ func TestModeVisitsFewEntries(t *testing.T) {
 		t.Errorf("%d results have visited %d entries", changes, store.visited)
 	}
 }
+
+func TestOrderedModeVisitsFewEntries(t *testing.T) {
+	const rows, changes = 4 * minLeaderValues, 300
+	typ, store, r := types.Of(types.I64), new(countingStore), rand.New(rand.NewPCG(1, 0))
+	a := bind(t, Call{Function: "mode", Args: []int{0}, Order: []SortKey{{Column: 1}}}, typ, Weighted)
+	values := parseColumn(t, typ, "["+strings.Repeat("0,1,", rows/2-1)+"0,1]")
+	items := itemsOf(a, values, parseColumn(t, typ, strings.ReplaceAll(fmt.Sprint(r.Perm(rows)), " ", ",")))
+	acc, scanning := a.NewAccumulator(store), a.NewAccumulator(nil)
+	for _, item := range items {
+		acc.Add(item)
+		scanning.Add(item)
+	}
+	for range changes {
+		item, weight := items[r.IntN(rows)], r.Int64N(5)-2
+		acc.Update(item, weight)
+		scanning.Update(item, weight)
+		scanning.Leaders = nil
+		require.Equal(t, string(acc.mostFrequent()), string(scanning.mostFrequent()))
+	}
+	if store.visited > 3*rows {
+		t.Errorf("%d results have visited %d entries", changes, store.visited)
+	}
+}
