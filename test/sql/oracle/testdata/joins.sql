@@ -12,6 +12,10 @@ SELECT a.t FROM a ANTI JOIN b ON a.t > b.t;
 SELECT k, n FROM a WHERE n > (SELECT avg(n) FROM b);
 -- updating
 SELECT k, n FROM a WHERE k IS NULL OR n > (SELECT avg(n) FROM b) OR n <= (SELECT min(n) FROM b WHERE b.k = a.k);
+-- updating
+SELECT k, n FROM a WHERE n + 1 NOT BETWEEN (SELECT min(n) FROM b) AND (SELECT avg(n) FROM b);
+-- updating
+SELECT k, n FROM a WHERE (n > (SELECT avg(n) FROM b)) IS NULL OR NOT (k IS NOT NULL AND n = (SELECT max(n) FROM b));
 -- append-only
 SELECT k, t FROM e WHERE NOT EXISTS (SELECT 1 FROM f WHERE f.k = e.k AND f.t BETWEEN e.t AND e.t + INTERVAL 5 SECOND);
 -- append-only
