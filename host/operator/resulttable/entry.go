@@ -256,10 +256,9 @@ func (e *entry) add(c *candidate, weight int64) {
 // replaceRow stores a row that compares as equal to that of c, as 1 month and 30 days do. c is invalid afterwards.
 func (e *entry) replaceRow(c *candidate, row []byte) {
 	sent := e.sent()
-	if len(c.order) > 0 { // otherwise it could not be told from the row that was sent
-		c.row = e.keep(row)
-		e.setSent(sent)
-	}
+	c.row = e.keep(row)
+	// This may append the sent row with an empty order. If c has that order too, find still returns c.
+	e.setSent(sent)
 }
 
 // greatest returns the greatest candidate that is present, or zero.

@@ -55,7 +55,7 @@ func (g *generator) aggregate(n *plan.Aggregate, needed plan.ColumnSet) *stream 
 		if g.splits(s, nil, a) {
 			return g.twoStages(s, nil, a)
 		}
-		return g.aggregator(s, a, needed)
+		return g.singleStage(s, a, needed)
 	}
 
 	// Whether the input has an event time is known only once it is lowered.
@@ -64,9 +64,22 @@ func (g *generator) aggregate(n *plan.Aggregate, needed plan.ColumnSet) *stream 
 		if g.splits(s, w, windowed) {
 			return g.twoStages(s, w, windowed)
 		}
-		return g.windowProcessor(s, w, windowed, needed)
+		return g.withSignedKeys(windowed, needed, func(a *aggregation, needed plan.ColumnSet) *stream {
+			return g.windowProcessor(s, w, a, needed)
+		})
 	}
-	return g.aggregator(g.addBounds(s, w.TimeWindow, windowed.reads()), windowed, needed)
+	return g.singleStage(g.addBounds(s, w.TimeWindow, windowed.reads()), windowed, needed)
+}
+
+// singleStage generates a whole aggregation as one aggregator.
+func (g *generator) singleStage(s *stream, a *aggregation, needed plan.ColumnSet) *stream {
+	if !s.weighted { // a group has the key of its first row, which stays
+		return g.aggregator(s, a, needed)
+	}
+	g.checkDistinctFloats(a.calls)
+	return g.withSignedKeys(a, needed, func(a *aggregation, needed plan.ColumnSet) *stream {
+		return g.aggregator(s, a, needed)
+	})
 }
 
 func (g *generator) aggregator(s *stream, a *aggregation, needed plan.ColumnSet) *stream {

@@ -18,7 +18,9 @@ import (
 
 // aggregateCall returns a call over the fields of r, to which it adds the operands.
 func (g *generator) aggregateCall(r *record, c *plan.Call) ast.Expr {
-	if !hasNSPLFunction(c, r.from.weighted) {
+	// NSPL's min and max count 0 and -0 as one value, so they could return the one that was retracted.
+	mergesZeros := r.from.weighted && (c.Function == "min" || c.Function == "max") && g.hasSignedZeros(c.Result.Type)
+	if mergesZeros || !hasNSPLFunction(c, r.from.weighted) {
 		return g.sqlAggregateCall(r, *c)
 	}
 	var args []ast.Expr

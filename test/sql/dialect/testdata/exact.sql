@@ -61,3 +61,18 @@ SELECT f::text, r::text FROM keyless ORDER BY 1, 2
 SELECT id, f::text, p::text FROM lagged ORDER BY id
 SELECT f::text FROM earliest ORDER BY 1
 SELECT id, f[1]::text, p[1]::text FROM arrays ORDER BY id
+
+-- A key has the zero of a current row.
+CREATE TABLE signs (id int PRIMARY KEY, f float8); CREATE TABLE signed_keys (f float8 PRIMARY KEY)
+CREATE VIEW sign_groups AS SELECT f, ARRAY[f] AS a, min(f) AS low FROM signs GROUP BY 1, 2
+CREATE VIEW sign_values AS SELECT DISTINCT f FROM signs
+CREATE VIEW sign_keys AS SELECT f FROM signed_keys
+INSERT INTO signs VALUES (1, '0'), (2, '-0'), (3, 1), (4, NULL); INSERT INTO signed_keys VALUES ('0')
+DELETE FROM signs WHERE id = 1; UPDATE signed_keys SET f = -f
+SELECT f::text, a[1]::text, low::text FROM sign_groups ORDER BY 1
+SELECT f::text FROM sign_values ORDER BY 1
+SELECT t.f::text, v.f::text FROM signed_keys t, sign_keys v
+
+-- A sum of bigints in a query of the catalog is an exact numeric.
+SELECT format_type(23, NULL), sum(n)::text, sum(n) || ' B', (sum(n) % 2)::text FROM (VALUES (9007199254740993), (2)) v(n)
+SELECT format_type(23, NULL), json_build_object('n', sum(n::int8)), (sum(n::int8) / 2)::float8 FROM (VALUES (3)) v(n)
