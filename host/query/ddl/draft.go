@@ -143,12 +143,12 @@ func (d *Draft) Stored(def ast.Definition) ast.Definition {
 	return d.committed.Catalog().FindStored(def.DefKind(), def.Head().StoredAs())
 }
 
-// readers returns the objects that depend on a table, some more than once.
-func (d *Draft) readers(table *ast.CreateTable) (list []ast.Definition) {
-	ref := d.Catalog.Ref(table)
-	for _, part := range slices.AppendSeq([]ident.Ref{ref}, d.Catalog.Parts(ref)) {
-		for user := range d.Catalog.Referrers(part) {
-			if def := d.Catalog.Find(user); !ast.IsGenerated(def) {
+// readersIn returns the objects that depend on a table or view, some more than once.
+func readersIn(c catalog.Catalog, relation ast.Definition) (list []ast.Definition) {
+	ref := c.Ref(relation)
+	for _, part := range slices.AppendSeq([]ident.Ref{ref}, c.Parts(ref)) {
+		for user := range c.Referrers(part) {
+			if def := c.Find(user); !ast.IsGenerated(def) {
 				list = append(list, def)
 			}
 		}
@@ -158,7 +158,7 @@ func (d *Draft) readers(table *ast.CreateTable) (list []ast.Definition) {
 
 // CheckReplaceable fails unless the readers of a table are views that can be built again from stored rows.
 func (d *Draft) CheckReplaceable(table *ast.CreateTable) error {
-	for _, reader := range d.readers(table) {
+	for _, reader := range readersIn(d.Catalog, table) {
 		if view, ok := reader.(*ast.CreateView); !ok || !d.canExpand(view) {
 			return query.NewError(fault.ObjectReferenced,
 				fmt.Sprintf("this change replaces TABLE %s, which %s %s reads",

@@ -78,7 +78,7 @@ func (d *Draft) PinViews(table *ast.CreateTable, added []string) (statements []s
 	for _, column := range table.DeclaredColumns() {
 		columns = append(columns, print.SQLName(column.Name.Text))
 	}
-	for _, reader := range d.readers(table) {
+	for _, reader := range readersIn(d.Catalog, table) {
 		view, ok := reader.(*ast.CreateView)
 		if !ok || len(added) == 0 || !d.canExpand(view) { // a view of a stream could lose its history
 			continue
@@ -105,7 +105,7 @@ func (d *Draft) PinViews(table *ast.CreateTable, added []string) (statements []s
 
 // CheckUnused fails if a view may use one of the names that a table loses, or gets by a rename.
 func (d *Draft) CheckUnused(table *ast.CreateTable, columns []string) error {
-	for _, reader := range d.readers(table) {
+	for _, reader := range readersIn(d.Catalog, table) {
 		view, ok := reader.(*ast.CreateView)
 		if ok && len(columns) > 0 && len(d.affectedItems(view.Query, table.DefName(), columns)) > 0 {
 			return errViewDepends("VIEW " + string(view.DefName()))

@@ -17,6 +17,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/query/activity"
+	"github.com/nervix-go/nervix/host/query/ddl"
 	"github.com/nervix-go/nervix/host/registry"
 )
 
@@ -58,7 +59,7 @@ func (s *session) dropOwned(prefix string) {
 	})
 	if err := s.newInternalSession(s.options.User, s.domain).dropLeftovers(ctx, owned); err != nil {
 		for _, key := range owned {
-			if strings.HasPrefix(string(key.Name), ast.StagingPrefix) {
+			if ddl.IsStaged(key.Name) && !isRetained(key.Name) {
 				s.abandoned.Store(key.Name, true)
 			}
 		}
@@ -127,7 +128,13 @@ func (s *session) dropLeftovers(ctx context.Context, objects []registry.Key) err
 	}
 	for _, key := range objects {
 		s.ownerTag = ast.SessionOf(key.Name) // this internal session acts for the owner
-		if _, err := s.send(ctx, dropCascading(key.Kind, key.Name)); err != nil {
+		text := dropCascading(key.Kind, key.Name)
+		if _, released := s.abandoned.Load(key.Name); isRetained(key.Name) && !released {
+			text = "ALTER TABLE IF EXISTS " + ddl.Quote(key.Name) + " RENAME TO " + ddl.Quote(recoveredName(key.Name))
+			s.config.Logger.Warn("an unfinished transaction has dropped a table; it is kept under another name",
+				"domain", s.domain, "table", recoveredName(key.Name))
+		}
+		if _, err := s.send(ctx, text); err != nil {
 			return err
 		}
 		s.abandoned.Delete(key.Name)

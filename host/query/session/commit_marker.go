@@ -198,7 +198,7 @@ func (s *session) rescueStaged(ctx context.Context, marker ident.Name, objects [
 		if key.Name == marker || !strings.HasPrefix(string(key.Name), prefix) {
 			continue
 		}
-		name := ident.Name(strings.NewReplacer(ast.StagingPrefix, "recovered_", ".", "_").Replace(string(key.Name)))
+		name := recoveredName(key.Name)
 		if _, err := s.send(ctx, ddl.Rename(key.Name, name)); err != nil {
 			return err
 		}
@@ -206,4 +206,9 @@ func (s *session) rescueStaged(ctx context.Context, marker ident.Name, objects [
 			"domain", s.domain, "table", name)
 	}
 	return nil
+}
+
+// recoveredName returns the visible name for a hidden table that may have the only copy of its rows.
+func recoveredName(hidden ident.Name) ident.Name {
+	return ident.Name(strings.NewReplacer(ast.StagingPrefix, "recovered_", ".", "_").Replace(string(hidden)))
 }

@@ -20,13 +20,13 @@ import (
 )
 
 const (
-	// busyWait is how long a change waits for other changes of its domain. Clients of PostgreSQL expect to
-	// wait for locks, and would not retry.
+	// busyWait is how long a statement waits for a domain that makes no progress. Clients of PostgreSQL
+	// expect to wait for locks, and would not retry.
 	busyWait = 2 * time.Minute
 	// revertTimeout bounds the wait for a revert. A transaction that is left open expires.
 	revertTimeout = 5 * time.Second
 
-	committedEarly = "the queued definitions were committed; ROLLBACK will not undo them"
+	committedEarly = "the queued definitions have taken effect, and other sessions can see them"
 )
 
 // prepareControl prepares a statement of the control plane.
@@ -151,6 +151,9 @@ func (s *session) executeControl(
 	if err != nil {
 		return out, err
 	}
+	if isUse || !traits.Reads() && !traits.Queueable() { // no rollback reaches back beyond such a statement
+		s.finalizeEarlyCommits()
+	}
 	out, err = s.send(ctx, text)
 	if err == nil && isUse {
 		s.domain, t.reads = out.Domain, nil
@@ -164,6 +167,7 @@ func (s *session) send(ctx context.Context, text string) (control.Outcome, error
 	request := control.Request{User: s.options.User, Domain: s.domain, Text: text, Transaction: s.txn.definitions}
 	request.Session = s.ownerTag
 	deadline, delay := osclock.After(busyWait), osclock.Backoff{Min: 5 * time.Millisecond, Max: 200 * time.Millisecond}
+	model := s.modelRevision()
 	for {
 		leftBefore := deadline.Left()
 		out := s.config.Control.Execute(ctx, request)
@@ -173,6 +177,9 @@ func (s *session) send(ctx context.Context, text string) (control.Outcome, error
 		}
 		// Retry only if an equally long attempt would end in time.
 		took := leftBefore - deadline.Left()
+		if latest := s.modelRevision(); latest != model || s.awaitsRunningChange(out) {
+			model, deadline = latest, osclock.After(busyWait)
+		}
 		if !isRetryable(out) || out.Transaction != request.Transaction || deadline.Left() <= took {
 			return out, &query.Error{Diagnostics: out.Diagnostics}
 		}
@@ -180,6 +187,21 @@ func (s *session) send(ctx context.Context, text string) (control.Outcome, error
 			return out, context.Cause(ctx)
 		}
 	}
+}
+
+// modelRevision returns the revision of the last change to the definitions of the domain, or 0.
+func (s *session) modelRevision() ident.Revision {
+	if d := s.config.Control.State().Domains[s.domain]; d != nil {
+		return d.Model
+	}
+	return 0
+}
+
+// awaitsRunningChange reports whether an attempt was not admitted because of a change that ends by itself.
+// A prepared transaction may need an administrator instead.
+func (s *session) awaitsRunningChange(out control.Outcome) bool {
+	prepared, _ := control.Prepared(s.config.Control.State(), s.domain)
+	return isRetryable(out) && out.Diagnostics[0].Stage == fault.StageAdmit && prepared == nil
 }
 
 // isRetryable reports whether an attempt found its domain busy. That excludes a drain that has timed
@@ -265,14 +287,35 @@ func (s *session) commitDefinitionsEarly(ctx context.Context) error {
 	if len(s.txn.queued) == 0 {
 		return nil
 	}
-	changes, err := s.prepareEarlyCommit(ctx)
+	t := &s.txn
+	d := s.config.Control.State().Domains[s.domain]
+	if d == nil || t.definitions.IsZero() {
+		return s.commitDefinitions(ctx) // it reports the error
+	}
+	graph, err := s.graphOf(d)
 	if err != nil {
 		return err
 	}
-	if err := s.commitDefinitions(ctx); err != nil {
+	changes, err := s.checkEarlyCommit(graph)
+	if err != nil {
 		return err
 	}
-	t := &s.txn
+	written := t.queued
+	if err := s.retainDropped(ctx, graph.Catalog()); err != nil {
+		return err
+	}
+	commit := earlyCommit{before: graph.Catalog(), statements: t.queued}
+	err = s.commitFence(ctx, t.definitions, parseQueued(written))
+	if err == nil {
+		err = s.commitDefinitions(ctx)
+	}
+	if err != nil {
+		if !t.definitions.IsZero() { // the transaction may continue, and its savepoints count the written statements
+			_ = s.requeue(ctx, written) // after a failure, the next statement reports errDefinitionsLost
+		}
+		return err
+	}
+	s.recordEarlyCommit(commit, written)
 	if t.explicit {
 		s.notice("", committedEarly)
 	}
@@ -322,9 +365,6 @@ func (s *session) commitDefinitions(ctx context.Context) error {
 	}
 	s.noteWarnings(out)
 	t.queued, t.draft, t.classified, t.observed = nil, nil, 0, 0
-	for i := range t.savepoints {
-		t.savepoints[i].queued = 0
-	}
 	t.releaseOutdatedSnapshot()
 	return nil
 }

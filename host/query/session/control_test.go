@@ -57,6 +57,17 @@ func TestBusyDomainIsRetriedUnlessItsDrainTimedOut(t *testing.T) {
 	})
 }
 
+func TestChangeWaitsAsLongAsAnotherRuns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const attempts = 5000 // they take longer than busyWait
+		for stage, succeeds := range map[fault.Stage]bool{fault.StageAdmit: true, fault.StageApply: false} {
+			plane := &flakyControl{failures: attempts, failure: fault.Diagnostics{{Stage: stage, Code: fault.DomainBusy}}}
+			_, err := sessionOf(plane).send(t.Context(), "DROP VIEW v")
+			require.Equal(t, err == nil, succeeds)
+		}
+	})
+}
+
 func TestUnknownHolderHasEndedOnlyIfAQuorumConfirmsIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		plane := &flakyControl{failures: 2, failure: fault.Diagnostics{{Code: fault.ControlUnavailable}}}

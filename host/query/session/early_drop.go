@@ -21,7 +21,7 @@ import (
 
 // Some statements cannot run on a draft, such as a query of a table whose source is not open yet. They commit
 // the queued definitions early, as programs in DuckDB's dialect expect. After BEGIN, PostgreSQL's dialect
-// rejects them instead.
+// rejects them instead. See undo.go for the rollback.
 
 // A queueClass tells when DuckDB's dialect uses a draft for some definitions.
 type queueClass uint8
@@ -105,17 +105,9 @@ func (s *session) tryEarlyCommit(ctx context.Context) (committed bool, _ error) 
 	return err == nil, err
 }
 
-// prepareEarlyCommit checks that the queued definitions may be committed before the writes, and sets
-// their fence. It returns what they change.
-func (s *session) prepareEarlyCommit(ctx context.Context) (relationChanges, error) {
-	d := s.config.Control.State().Domains[s.domain]
-	if d == nil {
-		return relationChanges{}, nil // the commit reports it
-	}
-	graph, err := s.graphOf(d)
-	if err != nil {
-		return relationChanges{}, err
-	}
+// checkEarlyCommit checks that the queued definitions may be committed before the writes. It returns what
+// they change in the current graph.
+func (s *session) checkEarlyCommit(graph *model.Graph) (relationChanges, error) {
 	t, statements := &s.txn, parseQueued(s.txn.queued)
 	t.original = cmp.Or(t.original, graph)
 	changes := changesOf(graph, statements)
@@ -126,10 +118,7 @@ func (s *session) prepareEarlyCommit(ctx context.Context) (relationChanges, erro
 	if err := t.checkEarlyDrops(graph, changes); err != nil {
 		return changes, err
 	}
-	if err := t.checkEarlySwaps(graph, changes); err != nil {
-		return changes, err
-	}
-	return changes, s.commitFence(ctx, t.definitions, statements)
+	return changes, t.checkEarlySwaps(graph, changes)
 }
 
 // checkEarlyDrops fails if the changes drop, rename or reset a relation that the buffered writes have
@@ -183,7 +172,7 @@ func (t *transaction) checkEarlySwaps(graph *model.Graph, changes relationChange
 		}
 		// The former table was renamed if it still exists after the changes.
 		current := write.SameTable(graph, former)
-		if current == nil || changes.dropped[current.DefName()] {
+		if current == nil || isRetained(current.DefName()) || changes.dropped[current.DefName()] {
 			continue
 		}
 		origin := changes.origins[name]

@@ -276,37 +276,12 @@ func (s *session) admitWrite(ctx context.Context, r Request) error {
 func (s *session) becomeWriter(ctx context.Context, replicated *registry.Transaction) error {
 	t := &s.txn
 	t.definitions, t.queued = replicated.ID, queuedTexts(replicated)
-	keeps, err := s.keepsQueued(ctx)
-	if err != nil {
-		return err
-	}
-	if keeps {
-		if _, err := s.send(ctx, "REVERT"); err != nil {
-			return unlocated(err)
-		}
-		queued := t.queued
-		t.queued, t.explicit = nil, true
-		return s.requeue(ctx, queued)
-	}
-	changes, err := s.prepareEarlyCommit(ctx)
-	if err != nil {
-		return err
-	}
-	if _, err := s.send(ctx, "COMMIT"); err != nil {
+	if _, err := s.send(ctx, "REVERT"); err != nil {
 		return unlocated(err)
 	}
-	s.notice("", committedEarly)
-	t.queued, t.draft, t.explicit = nil, nil, true
-	return s.followDefinitions(ctx, changes)
-}
-
-// keepsQueued reports whether the definitions of a replicated transaction can stay queued in its writer.
-func (s *session) keepsQueued(ctx context.Context) (bool, error) {
-	if len(s.txn.queued) == 0 || s.isPostgres() {
-		return true, nil
-	}
-	draft, err := s.currentDraft(ctx, ident.RightWrite)
-	return err == nil && draft.Complete(), err
+	queued := t.queued
+	t.queued, t.explicit = nil, true
+	return s.requeue(ctx, queued)
 }
 
 // controlInWriter executes a statement of the control plane in a transaction that has written.
@@ -326,7 +301,9 @@ func (s *session) controlInWriter(ctx context.Context, r Request) (out control.O
 		}
 		return control.Outcome{Text: "transaction committed"}, nil
 	case *ast.Revert:
-		s.rollback()
+		if err := s.rollback(); err != nil {
+			return out, err
+		}
 		return control.Outcome{Text: "transaction reverted"}, nil
 	case *ast.Begin, *ast.Use:
 		return out, query.NewError(fault.TransactionActive, "a transaction is already open", "COMMIT or REVERT it first")

@@ -94,7 +94,9 @@ func storedName(draft *ddl.Draft, stmt *ast.Describe) ident.Name {
 }
 
 // reportDraft answers a report without committing the draft.
-func (s *session) reportDraft(ctx context.Context, draft *ddl.Draft, stmt ast.Statement, request control.Request) control.Outcome {
+func (s *session) reportDraft(
+	ctx context.Context, draft *ddl.Draft, stmt ast.Statement, request control.Request,
+) control.Outcome {
 	if described, ok := stmt.(*ast.Describe); ok && storedName(draft, described) != "" {
 		// The owner knows the counters, but only under the committed name.
 		stored := *described

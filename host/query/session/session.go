@@ -210,7 +210,7 @@ func (s *session) Sync(ctx context.Context) error {
 	case s.txn.explicit:
 		return nil
 	case s.txn.failed:
-		s.rollback()
+		s.rollbackAfterError()
 		return nil
 	}
 	limit := timeLimit(s.settings.timeout)
@@ -222,7 +222,7 @@ func (s *session) Sync(ctx context.Context) error {
 // Close implements query.Session.
 func (s *session) Close() {
 	s.options.SettingChanged = nil
-	s.rollback()
+	_ = s.rollback() // it logs the error
 	s.closeCursors(0)
 	s.dropOwned(ast.TemporaryPrefix)
 }

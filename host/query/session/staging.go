@@ -24,21 +24,25 @@ import (
 // uses a table before its definition is committed stages it: it creates the table at once under a hidden
 // name, and queues the rename. The rows become visible with that rename. A rollback drops the table.
 
-// createStaged commits a table under a hidden name, which it returns.
-func (s *session) createStaged(ctx context.Context, table ast.CreateTable) (ident.Name, error) {
-	if err := s.checkWritable(); err != nil {
-		return "", err
-	}
+// newStagedName returns a hidden name for a table that the end of the transaction removes.
+func (s *session) newStagedName(lastPart string) ident.Name {
 	if s.ownerTag == "" {
 		s.txn.owner = s.registerStatement(s.options.User, s.domain, "", nil)
 		s.txn.owner.SetIdle(query.InTransaction)
 		s.ownerTag = ownerTagOf(s.config.Activity.Local(s.txn.owner.ProcessID()))
 	}
 	s.stagedTables++
-	namespace := fmt.Sprint(ast.StagingPrefix, s.ownerTag, "_", s.stagedTables)
-	table.Name.Name, table.Writable = ast.InNamespace(namespace, ast.LastPart(string(table.DefName()))), true
 	s.txn.staged++
 	s.ownsObjects = true
+	return ast.InNamespace(fmt.Sprint(ast.StagingPrefix, s.ownerTag, "_", s.stagedTables), lastPart)
+}
+
+// createStaged commits a table under a hidden name, which it returns.
+func (s *session) createStaged(ctx context.Context, table ast.CreateTable) (ident.Name, error) {
+	if err := s.checkWritable(); err != nil {
+		return "", err
+	}
+	table.Name.Name, table.Writable = s.newStagedName(ast.LastPart(string(table.DefName()))), true
 	text := print.Statement(&table)
 	if s.isPostgres() {
 		text = ddl.WithFixedInstants(text, s.settings.zone)

@@ -74,6 +74,11 @@ type transaction struct {
 	writeSavepoint int
 	// original is the graph before the first early commit of definitions, or nil.
 	original *model.Graph
+	// early has the commits that a rollback must reverse, and afterEarly is the domain after the last one.
+	early      []earlyCommit
+	afterEarly *registry.Domain
+	// retained has the hidden names for the tables that those have dropped.
+	retained []ident.Name
 	// hasQueried is set once a query has read stored rows. outdatedReads is the graph of a snapshot that was
 	// released after that. A write to one of its tables could overwrite a change that the client has not seen.
 	hasQueried    bool
@@ -88,6 +93,10 @@ type savepoint struct {
 	queued, declared int
 	number           int
 	writeSavepoint   int
+	// early counts the early commits whose statements all precede the savepoint. requeued has those of the
+	// next one that do.
+	early    int
+	requeued []string
 }
 
 func (t *transaction) hasWrites() bool { return !t.writes.Empty() }
@@ -138,8 +147,7 @@ func (s *session) end(ctx context.Context, c *command) (tag string, err error) {
 	if c.verb == verbCommit && !s.txn.failed {
 		tag, err = "COMMIT", s.commit(ctx)
 	} else {
-		tag = "ROLLBACK"
-		s.rollback()
+		tag, err = "ROLLBACK", s.rollback()
 	}
 	if c.chain && err == nil {
 		s.txn.explicit = true
@@ -151,9 +159,13 @@ func (s *session) end(ctx context.Context, c *command) (tag string, err error) {
 // commit ends the transaction. After an error, whatever was not committed is rolled back.
 func (s *session) commit(ctx context.Context) error {
 	if err := s.commitChanges(ctx); err != nil {
-		s.rollback()
+		if code := codeOf(err); code == fault.WriteUncertain || code == fault.ControlUncertain {
+			s.txn.early = nil // what may have been committed needs them
+		}
+		s.rollbackAfterError()
 		return err
 	}
+	s.finalizeEarlyCommits()
 	if len(s.settings.local) > 0 {
 		s.useSettings(newSettings(s.settings.login, s.settings.session, nil))
 	}
@@ -204,11 +216,23 @@ func (s *session) commitFencedWrites(ctx context.Context) error {
 	return s.commitWrites(ctx, &t.writes, fence)
 }
 
-func (s *session) rollback() {
+// rollback ends the transaction. An error means that some of its definitions stay in effect.
+func (s *session) rollback() error {
 	s.revertDefinitions()
 	s.useSettings(s.txn.settings)
 	s.closeCursors(s.txn.declared)
+	s.txn.writes.Discard()
+	s.txn.writes = write.Transaction{}
+	err := s.undoEarlyCommits(0)
 	s.startNext()
+	return err
+}
+
+// rollbackAfterError is rollback for a client that already gets an error.
+func (s *session) rollbackAfterError() {
+	if err := s.rollback(); err != nil {
+		s.notice(codeOf(err), query.Diagnose(err)[0].Message)
+	}
 }
 
 // startNext replaces a transaction that has ended.
@@ -247,7 +271,7 @@ func (s *session) addSavepoint(name string) error {
 	s.lastSavepoint++
 	t.savepoints = append(t.savepoints, savepoint{
 		name: name, settings: s.settings, writes: t.writes, queued: len(t.queued), declared: s.declared,
-		number: s.lastSavepoint, writeSavepoint: t.writeSavepoint,
+		number: s.lastSavepoint, writeSavepoint: t.writeSavepoint, early: len(t.early),
 	})
 	return nil
 }
@@ -289,10 +313,38 @@ func (s *session) rollbackTo(ctx context.Context, name string) (int, error) {
 	t.writeSavepoint = p.writeSavepoint
 	s.useSettings(p.settings)
 	s.closeCursors(p.declared)
-	if err := s.requeue(ctx, t.queued[:p.queued]); err != nil {
+	if err := s.restoreDefinitions(ctx, &t.savepoints[i]); err != nil {
 		t.savepoints = nil // their definitions are lost
 		return 0, err
 	}
 	t.failed = false
 	return p.number, nil
+}
+
+// restoreDefinitions returns to the definitions of the newest savepoint.
+func (s *session) restoreDefinitions(ctx context.Context, p *savepoint) error {
+	t := &s.txn
+	if p.early >= len(t.early) {
+		return s.requeue(ctx, t.queued[:p.queued])
+	}
+	s.revertDefinitions()
+	if err := s.undoEarlyCommits(p.early); err != nil {
+		return err
+	}
+
+	// The first reversed commit may have had statements from before this savepoint, and before older ones.
+	kept := p.requeued
+	for i := range t.savepoints {
+		if other := &t.savepoints[i]; other.early == p.early {
+			other.queued, other.requeued = len(other.requeued), nil
+		}
+	}
+	changes := relationChanges{touched: map[ident.Name]bool{}}
+	for _, r := range t.reads {
+		changes.touched[r.Name()] = true
+	}
+	if err := s.followDefinitions(ctx, changes); err != nil {
+		return err
+	}
+	return s.requeue(ctx, kept)
 }

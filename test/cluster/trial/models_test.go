@@ -47,8 +47,7 @@ func (tr *trial) createModels(first, end int) {
 	for i := first; i < end; i++ {
 		tr.relations = append(tr.relations, tr.writeModel(i, i/len(modelKinds)))
 	}
-	// Changes of one database run in turn, and one that waits too long fails with domain.busy.
-	tr.project.Run(tr.url(), "run", "--threads=1")
+	tr.project.Run(tr.url(), "run")
 }
 
 // changeModels changes a model over each input, and runs the whole project.
