@@ -124,7 +124,7 @@ func (r *rewriter) canLookUp(n *plan.Apply, comparisons []*plan.Expr) bool {
 		switch {
 		case !ok, !operand.Type.IsScalar(), operand.Type.Has(types.String, types.Bytes):
 			return false
-		case bound.CanFail(): // another condition may have guarded it
+		case bound.CanFail() && len(r.correlatedColumns(n)) > 0: // its join would not be sorted
 			return false
 		case comparison.IsVolatile(), comparison.ReadsClock():
 			return false
@@ -159,8 +159,7 @@ func (r *rewriter) newLookup(n *plan.Apply, comparisons []*plan.Expr) *lookup {
 	for _, comparison := range comparisons {
 		operand, _, _, _ := comparison.Between(r.Columns(n.Input), plan.SetOf(n.Result))
 		if operand.Contains(mayFail) && l.tried[operand] == nil {
-			value := plan.Operation(plan.OpCall, operand.Type.OrNull(), operand)
-			value.Text = "sql_try"
+			value := orNullOnError(operand)
 			l.tried[operand] = r.NewColumn("operand", value.Type)
 			l.rows = define(l.rows, l.tried[operand], value)
 		}
@@ -173,9 +172,45 @@ func (r *rewriter) newLookup(n *plan.Apply, comparisons []*plan.Expr) *lookup {
 // replacement returns a condition on l.rows that has the needed outcomes exactly where a comparison does.
 func (l *lookup) replacement(comparison *plan.Expr, needed outcomes) *plan.Expr {
 	operand, op, bound, _ := comparison.Between(l.Columns(l.apply.Input), plan.SetOf(l.apply.Result))
+	if !comparison.Type.Optional {
+		needed = outcomes{isTrue: true}
+	}
+	if !bound.CanFail() {
+		return l.compare(op, operand, bound, needed)
+	}
+
+	// Another condition may guard the bound. So the lookups get null if it fails, and only then does
+	// each row get the value of the subquery, and compute the comparison as it is written.
+	original := l.apply
+	value := original.Values[0]
+	tried := l.NewColumn("bound", bound.Type.OrNull())
+	l.apply = plan.Copy(original)
+	l.apply.Subquery = define(original.Subquery, tried, orNullOnError(substitution{original.Result: value}.expr(bound)))
+	l.apply.Values, l.apply.Result = []*plan.Expr{plan.Read(tried)}, l.NewColumn("bound", tried.Type)
+	lookedUp := l.compare(op, operand, plan.Read(l.apply.Result), needed)
+	failing, renamed := l.clone(plan.Where(l.apply.Subquery, plan.IsNull(plan.Read(tried))))
+	l.apply = original
+
+	padded, columns := l.Nullable(failing, []*plan.Expr{renamed.expr(value), plan.Bool(true)})
+	l.rows = l.lateral(l.rows, padded, ast.LeftJoin)
+	result := plan.Read(columns[0])
+	if !original.Result.Type.Optional {
+		result = plan.NotNull(result)
+	}
+	return plan.Case(plan.IsNull(plan.Read(columns[1])), lookedUp, substitution{original.Result: result}.expr(comparison))
+}
+
+func orNullOnError(e *plan.Expr) *plan.Expr {
+	tried := plan.Operation(plan.OpCall, e.Type.OrNull(), e)
+	tried.Text = "sql_try"
+	return tried
+}
+
+// compare is replacement for a bound that cannot fail.
+func (l *lookup) compare(op plan.Op, operand, bound *plan.Expr, needed outcomes) *plan.Expr {
 	opposite, _ := op.Negate()
 	switch {
-	case !needed.isFalse, !comparison.Type.Optional:
+	case !needed.isFalse:
 		return l.holds(op, operand, bound)
 	case !needed.isTrue:
 		return plan.Not(l.holds(opposite, operand, bound))
