@@ -26,7 +26,8 @@ var (
 
 var (
 	// tableOptions has a group for the character set, and one for the options that follow it.
-	tableOptions = regexp.MustCompile(`\n\).*? ENGINE=\w+(?: AUTO_INCREMENT=\d+)?((?: DEFAULT CHARSET=\w+)?(?: COLLATE=\w+)?)(.*)`)
+	tableOptions = regexp.MustCompile(
+		`\n\).*? ENGINE=\w+(?: AUTO_INCREMENT=\d+)?((?: DEFAULT CHARSET=\w+)?(?: COLLATE=\w+)?)(.*)`)
 	// attributeToken matches the attributes that columnOptions separates, and quoted texts, which may
 	// have the same words.
 	attributeToken = regexp.MustCompile(`'[^']*'|^ NOT NULL|^ NULL| DEFAULT NULL| CHECK \(.*`)

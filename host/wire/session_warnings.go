@@ -16,7 +16,8 @@ type RowsWarnings struct{ Warnings []fault.Warning }
 
 func (RowsWarnings) rowsServerBody() {}
 
-// Waiting says why a command has no reply yet, or why a row stream is not open yet. It needs AcceptsWarnings.
+// Waiting reports why a command has no reply yet, or why a row stream is not open yet.
+// It needs AcceptsWarnings.
 type Waiting struct{ Cause string }
 
 func (Waiting) serverBody()     {}

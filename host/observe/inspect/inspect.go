@@ -72,7 +72,7 @@ func (i *Inspector) Inspect(
 }
 
 // Draft reports on the tables and views of a graph that is not committed, and so has no running operators.
-// status gives the status of each for a list.
+// status returns the status that a list shows for each of them.
 func Draft(
 	ctx context.Context, d *registry.Domain, graph *model.Graph, stmt ast.Statement, status func(ast.Definition) string,
 ) (control.Inspection, error) {
