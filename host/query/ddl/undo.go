@@ -156,7 +156,7 @@ func (u *Undo) record(o *Object, reversal string) {
 	u.steps = append(u.steps, undoStep{o, reversal})
 }
 
-// assign gives a name to an object. The successor of a lost object stays, because readers may need it.
+// assign names an object. The successor of a lost object stays, because readers may need it.
 func (u *Undo) assign(o *Object, name ident.Name) {
 	o.Name = ast.NameIn(u.catalog.Domain, name)
 	key := ast.Reference{Kind: o.Definition.DefKind(), Name: o.Name}

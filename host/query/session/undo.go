@@ -97,7 +97,7 @@ func (s *session) recordEarlyCommit(commit earlyCommit, written []string) {
 	t.afterEarly = s.config.Control.State().Domains[s.domain]
 }
 
-// finalizeEarlyCommits gives up the reversal of the early commits, and releases the tables that they dropped.
+// finalizeEarlyCommits makes the early commits permanent, and releases the tables that they dropped.
 func (s *session) finalizeEarlyCommits() {
 	d := s.config.Control.State().Domains[s.domain]
 	for _, name := range s.txn.retained {
@@ -200,7 +200,8 @@ func (s *session) reverseDefinitions(ctx context.Context, undo *ddl.Undo) error 
 // consumesRows reports whether an object may acknowledge rows that its source does not deliver again.
 func consumesRows(def ast.Definition) bool {
 	kind := def.DefKind()
-	hasSource := kind == ident.KindIngestor || kind == ident.KindMirror || kind == ident.KindTable
+	operator := ast.KindOf(kind)
+	hasSource := operator != nil && operator.Inputs == ast.NoRelays || kind == ident.KindMirror || kind == ident.KindTable
 	return hasSource && ast.AsWritableTable(def) == nil
 }
 
