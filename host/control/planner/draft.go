@@ -59,7 +59,8 @@ func (d Domain) Draft(queued []ast.Statement) (*Draft, Findings) {
 	return t, nil
 }
 
-// Follow takes up the uploads of a later revision. False says that the draft is not that of this domain and transaction any more.
+// Follow takes up the uploads of a later revision. False says that the draft is not that of this
+// domain and transaction any more.
 func (t *Draft) Follow(d *registry.Domain, operations int) bool {
 	if old := t.at.Stored; old.Model != d.Model || old.Status != d.Status || operations != t.next-1 {
 		return false
@@ -101,7 +102,8 @@ func (d Domain) Uncommitted(committed catalog.Catalog) *registry.Domain {
 		}
 		put := storedPut(model.Put{Ref: ref, Definition: def, Dependencies: d.Catalog.Dependencies(def)}, 0)
 		next.Definitions = next.Definitions.With(put.Key, &registry.Definition{
-			Key: put.Key, Text: put.Text, Descriptor: put.Descriptor, Dependencies: put.Dependencies, StorageName: put.StorageName,
+			Key: put.Key, Text: put.Text, Descriptor: put.Descriptor,
+			Dependencies: put.Dependencies, StorageName: put.StorageName,
 		})
 	}
 	return &next
@@ -115,8 +117,9 @@ func (t *Draft) MemoryGrowth() int64 {
 	return t.at.plannedBytes + t.run.check.MemoryGrowth()
 }
 
-// Add queues statements up to the first that no later one could make valid; after such findings the draft is of no further use. settled are the
-// stretches of steps that have become complete, with First, Statements, After and Change.Existed.
+// Add queues statements up to the first that no later one could make valid; after such findings the draft
+// is of no further use. settled are the stretches of steps that have become complete, with
+// First, Statements, After and Change.Existed.
 func (t *Draft) Add(stmts []ast.Statement) (queued []Queued, settled []Step, bad Findings) {
 	for i := range stmts {
 		q, s, bad := t.add(stmts[i : i+1])
@@ -128,7 +131,9 @@ func (t *Draft) Add(stmts []ast.Statement) (queued []Queued, settled []Step, bad
 		case len(s.Statements) == 0:
 		case n > 0 && ofRun(stmts[i]) && ofRun(settled[n-1].Statements[0]):
 			last := &settled[n-1]
-			last.Statements, last.Change.Existed, last.After = append(last.Statements, s.Statements...), append(last.Change.Existed, s.Change.Existed...), s.After
+			last.Statements = append(last.Statements, s.Statements...)
+			last.Change.Existed = append(last.Change.Existed, s.Change.Existed...)
+			last.After = s.After
 		default:
 			settled = append(settled, s)
 		}
@@ -171,11 +176,16 @@ func (t *Draft) extend(s Step) (q Queued, settled Step, bad Findings) {
 		return q, settled, bad
 	}
 	added, refused := r.check.Add(s.Statements)
-	r.Statements, r.existed, now.Catalog = append(r.Statements, s.Statements...), append(r.existed, added.Existed...), r.check.Catalog()
+	r.Statements = append(r.Statements, s.Statements...)
+	r.existed = append(r.existed, added.Existed...)
+	now.Catalog = r.check.Catalog()
 	if len(refused) > 0 {
 		return q, settled, now.outdated(r.Step, r.locate(refused, added.At))
 	}
-	q = Queued{Statement: s.Statements[0], Resolved: s.Resolved, Existed: added.Existed[0], Notice: added.Notices[0], Level: t.level, Lack: r.check.Lack()}
+	q = Queued{
+		Statement: s.Statements[0], Resolved: s.Resolved, Existed: added.Existed[0], Notice: added.Notices[0],
+		Level: t.level, Lack: r.check.Lack(),
+	}
 	if now.Running {
 		q.Level = max(q.Level, r.updateLevel())
 	}

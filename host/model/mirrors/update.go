@@ -43,8 +43,8 @@ func (r *refresh) updateMember(old *ast.CreateTable, source descriptor.SourceTab
 	switch {
 	case problem != "":
 	case r.Occupied[old.DefName()] != "":
-		problem = fmt.Sprintf("its copy has values in the new column %q already, so rename or drop that there",
-			r.Occupied[old.DefName()]) + r.remedy("overwrites them")
+		const text = "its copy has values in the new column %q, or cannot be read; rename or drop that column there"
+		problem = fmt.Sprintf(text, r.Occupied[old.DefName()]) + r.remedy("overwrites them")
 	case u.reset != "" && !r.MayReset && r.hasReaders(old.DefName()):
 		problem = u.reset + r.resetRemedy(table)
 	case u.reset != "" && r.Obstacle != "":
