@@ -117,11 +117,12 @@ func (ld *Leader) followViews(ctx context.Context, name ident.Domain) {
 
 // retiringViews returns the views that have retired parts, or to which retired emitters are attached.
 func retiringViews(definitions catalog.Catalog) (views []ident.Ref) {
+	hasRetiredEmitters := len(retired.Emitters(definitions)) > 0
 	for _, kind := range ast.Kinds {
 		for def := range definitions.OfKind(kind.Kind) {
 			view := ast.OwnerOf(def).In(definitions.Domain)
 			table, isTable := def.(*ast.CreateResultTable)
-			retiring := ast.IsRetired(def) || isTable && retired.IsAttachedTo(definitions, table)
+			retiring := ast.IsRetired(def) || isTable && hasRetiredEmitters && retired.IsAttachedTo(definitions, table)
 			if retiring && !slices.Contains(views, view) {
 				views = append(views, view)
 			}

@@ -32,11 +32,9 @@ func build(c *candidate, objects []ident.Ref) *Graph {
 	c.focus(slices.Concat(objects, slices.Concat(exactPaths...)))
 	b := &builder{
 		c: c, g: &Graph{Domain: c.domain, catalog: c.now},
-		prints: fingerprints{c: c, made: make(map[*entry]Fingerprint)}, broken: make(map[ident.Ref]bool),
+		prints: fingerprints{c: c, made: c.reuse.fingerprints}, broken: make(map[ident.Ref]bool),
 		copies: map[ident.Name]string{},
 	}
-	b.prints.byInput = make(map[fingerprintInput]Fingerprint, len(c.reuse.fingerprints))
-	b.g.fingerprints = b.prints.byInput
 	b.resolve()
 	for _, e := range c.scope {
 		if !knownKind(e.ref.Kind) {
@@ -46,10 +44,13 @@ func build(c *candidate, objects []ident.Ref) *Graph {
 	b.each(ident.KindTable, b.reportCompiled)
 	b.each(ident.KindView, b.reportCompiled)
 	b.each(ident.KindSchema, b.schema)
+	c.reuse.share(b.g, ident.KindSchema)
 	b.wires()
 	b.each(ident.KindCodec, b.codec)
 	b.each(ident.KindBranch, b.branch)
+	c.reuse.share(b.g, ident.KindBranch)
 	b.each(ident.KindRelay, b.relay)
+	c.reuse.share(b.g, ident.KindRelay)
 	b.each(ident.KindResource, b.resource)
 	b.each(ident.KindFunction, b.tableFunction)
 	b.each(ident.KindClient, b.client)
@@ -61,15 +62,23 @@ func build(c *candidate, objects []ident.Ref) *Graph {
 	for _, k := range ast.Kinds {
 		b.each(k.Kind, b.node)
 	}
+	planned := b.g.Nodes
+	c.reuse.shareNodes(b.g)
 	b.each(ident.KindEmitter, b.warnOfDiscardedRows)
 	b.each(ident.KindIndex, b.index)
 	b.each(ident.KindPlacement, b.placement)
-	b.applyErrorPolicies()
+	b.applyErrorPolicies(planned)
 	b.checkCycles()
 	b.checkDetached()
 	b.checkWriters()
 	b.checkAddresses()
 	b.checkExactlyOnce(exactPaths)
+	b.g.fingerprints = b.prints.made
+	for _, e := range c.scope {
+		if c.whole && !b.g.canShare(e.ref) {
+			b.g.unshared = append(b.g.unshared, e.ref)
+		}
+	}
 	return b.g
 }
 

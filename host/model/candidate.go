@@ -45,12 +45,15 @@ type candidate struct {
 	committed catalog.Catalog // base without the renames
 	// entries has what the changes brought, and what was looked up of the base.
 	entries map[ident.Ref]*entry
-	// scope is what build looks at, by kind and name. It holds all that its members depend on.
+	// scope is what build looks at, by kind and name. It holds all that its members depend on,
+	// except what Rebuild shares.
 	scope []*entry
-	// whole says that the scope is the domain, and the graph is handed out.
+	// whole says that the graph covers the domain, and is handed out.
 	whole bool
 	// early says that the changes are those of a Run, which is checked again when it is finished.
 	early bool
+	// defersWriteLog makes apply leave the write log without routes to new tables; see Run.prepareWriteLog.
+	defersWriteLog bool
 	// hints is how many misspelt names may still be compared with all others.
 	hints   int
 	drops   map[ident.Ref]drop
@@ -204,12 +207,11 @@ func (c *candidate) affected() []ident.Ref {
 // focus sets the scope to what it takes to validate some objects: their dependencies, and other writers of their files.
 func (c *candidate) focus(on []ident.Ref) {
 	c.scope = nil
-	if c.reuse.graph != nil { // the scope is the whole catalog, which is sorted
-		c.entries = make(map[ident.Ref]*entry, len(on))
-		for def := range c.now.All() {
-			e := &entry{ref: c.now.Ref(def), def: def, origin: stored}
-			c.entries[e.ref] = e
-			c.scope = append(c.scope, e)
+	if c.reuse.graph != nil { // the objects are sorted, and all others have plans
+		for _, ref := range on {
+			if e := c.entry(ref); e != nil {
+				c.scope = append(c.scope, e)
+			}
 		}
 		return
 	}

@@ -149,6 +149,9 @@ func (c *Candidate) SourceChanges(former func(ident.Ref) []string) (list []Sourc
 func (c *Candidate) survivingState() []ident.Ref {
 	changed := slices.Clone(c.baseDrops)
 	for _, p := range c.Puts {
+		if ast.IsWriteLog(p.Definition) { // it has no source, and leads to all writable tables
+			continue
+		}
 		changed = append(changed, p.Ref)
 		if p.Ref.Kind == ident.KindClient {
 			changed = slices.AppendSeq(changed, c.Catalog.Referrers(p.Ref))

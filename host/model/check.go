@@ -37,7 +37,7 @@ func buildWhole(c *candidate, all []ident.Ref) (*Graph, fault.Diagnostics) {
 		plan.Predecessor = predecessor
 		plan.Fingerprint = plan.Fingerprint.with("waits")
 	}
-	graph.Nodes = slices.DeleteFunc(graph.Nodes, func(n *Node) bool { return c.now.Idle(n.Definition) })
+	graph.Nodes = slices.DeleteFunc(graph.Nodes, func(n *Node) bool { return slices.Contains(graph.Idle, n) })
 	return graph, nil
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
@@ -45,7 +46,7 @@ func (b *builder) branch(r *report, e *entry) {
 		}
 	}
 	if r.branchParallelism(plan); !r.failed {
-		b.g.Branches = append(b.g.Branches, b.c.reuse.branch(e, plan))
+		b.g.Branches = append(b.g.Branches, plan)
 	}
 }
 
@@ -78,10 +79,16 @@ func (b *builder) relay(r *report, e *entry) {
 		Ref: e.ref, Fingerprint: b.prints.of(e), Schema: schema, Branch: branch, Capacity: def.Capacity.Value,
 		Materialized: def.Materialized, Parallelism: parallelism, storedAs: def.StorageName,
 		conversions: storageInfoOf(def).Conversions,
-		OfView: ast.OwnerOf(def).Kind == ident.KindView || keyedOwner(b.c.now, def) != nil ||
-			ast.ErrorPolicyOf(b.c.now.Find(b.c.ref(ident.KindTable, def.DefName()))).Policy == ast.PolicySendTo,
+		OfView:      needsNoReader(b.c.now, def),
 	}
-	b.g.Relays = append(b.g.Relays, b.c.reuse.relay(e, plan))
+	b.g.Relays = append(b.g.Relays, plan)
+}
+
+// needsNoReader returns Relay.OfView.
+func needsNoReader(definitions catalog.Catalog, relay ast.Definition) bool {
+	table := definitions.Find(ident.Ref{Kind: ident.KindTable, Name: relay.DefName()})
+	return ast.OwnerOf(relay).Kind == ident.KindView || keyedOwner(definitions, relay) != nil ||
+		ast.ErrorPolicyOf(table).Policy == ast.PolicySendTo
 }
 
 // declared finds the branch of a branch clause, nil for UNBRANCHED; ok is false when the branch itself is invalid.

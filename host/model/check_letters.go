@@ -60,8 +60,8 @@ func (n *node) constructCopy(route ast.Route, output *types.Schema) *construct.P
 }
 
 // applyErrorPolicies copies the ON MESSAGE ERROR of tables and views to the plans of their operators.
-func (b *builder) applyErrorPolicies() {
-	for _, n := range b.g.Nodes {
+func (b *builder) applyErrorPolicies(planned []*Node) {
+	for _, n := range planned {
 		if !b.c.whole || !ast.IsGenerated(n.Definition) {
 			continue
 		}

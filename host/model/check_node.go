@@ -63,10 +63,6 @@ func (n *node) word() string { return object(n.e.ref) }
 
 // node checks a node of any kind.
 func (b *builder) node(r *report, e *entry) {
-	if old := b.c.reuse.node(e, b.g); old != nil {
-		b.g.Nodes = append(b.g.Nodes, old)
-		return
-	}
 	n := &node{b: b, r: r, e: e, kind: ast.KindOf(e.ref.Kind)}
 	if check := ownChecks[e.ref.Kind]; check != nil {
 		check(n)

@@ -15,10 +15,6 @@ import (
 
 // schema checks an internal schema.
 func (b *builder) schema(r *report, e *entry) {
-	if old := b.c.reuse.schema(e); old != nil {
-		b.g.Schemas = append(b.g.Schemas, old)
-		return
-	}
 	def := e.def.(*ast.CreateSchema)
 	if len(def.Fields) == 0 && ast.NamespaceOf(def) == "" {
 		r.check(fault.ModelEmpty, r.name(), "a schema needs at least one field")

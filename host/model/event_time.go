@@ -19,6 +19,9 @@ import (
 // WindowedRelays returns the names of the relays whose rows can reach an operator with a watermark.
 func (g *Graph) WindowedRelays() map[ident.Name]bool {
 	relays := make(map[ident.Name]bool)
+	if !slices.ContainsFunc(g.Nodes, func(n *Node) bool { return astutil.UsesWatermark(n.Definition) }) {
+		return relays
+	}
 	writers := newFlowAnalysis(g).writers
 	var addInputs func(*Node)
 	addInputs = func(n *Node) {
@@ -73,7 +76,7 @@ type TimedTable struct {
 // TimedTables returns the tables with a WATERMARK, by the names of the ingestors that read or replay them.
 func (g *Graph) TimedTables() map[ident.Name]TimedTable {
 	tables := make(map[ident.Name]TimedTable)
-	for _, n := range g.Nodes {
+	for _, n := range g.OfKind(ident.KindIngestor) {
 		if table := g.timedTable(n); table.Name != "" {
 			tables[n.Ref.Name] = table
 		}

@@ -7,42 +7,39 @@ import (
 	"encoding/hex"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/sorted"
 	"github.com/nervix-go/nervix/host/model/astutil"
+	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
 // fingerprints computes the fingerprint of each definition from its own shape and those of its dependencies.
 type fingerprints struct {
 	c    *candidate
-	made map[*entry]Fingerprint
-	// byInput has the same values, for the next graph.
-	byInput map[fingerprintInput]Fingerprint
+	made fingerprintMap
 }
 
-// fingerprintInput determines a fingerprint, since definitions are immutable.
-type fingerprintInput struct {
-	def          ast.Definition
-	dependencies [sha256.Size]byte
-}
+type fingerprintMap = sorted.Map[objectKey, Fingerprint]
+
+type objectKey ident.Ref
+
+// Compare implements sorted.Key for the objects of one domain.
+func (k objectKey) Compare(o objectKey) int { return catalog.CompareRefs(ident.Ref(k), ident.Ref(o)) }
 
 func (f *fingerprints) of(e *entry) Fingerprint {
-	if done, ok := f.made[e]; ok || !f.c.whole { // nobody sees the plans of a part
+	if done, ok := f.made.Get(objectKey(e.ref)); ok || !f.c.whole { // nobody sees the plans of a part
 		return done
 	}
 	var dependencies []byte
 	for _, ref := range f.c.now.Dependencies(e.def) {
-		if on := f.c.entries[ref]; on != nil {
+		if on := f.c.entry(ref); on != nil {
 			below := f.of(on)
 			dependencies = append(dependencies, "\n"+object(ref)+" "...)
 			dependencies = append(dependencies, below[:]...)
 		}
 	}
-	input := fingerprintInput{e.def, sha256.Sum256(dependencies)}
-	sum, known := f.c.reuse.fingerprints[input]
-	if !known {
-		sum = hashDefinition(e.def, dependencies)
-	}
-	f.made[e], f.byInput[input] = sum, sum
+	sum := hashDefinition(e.def, dependencies)
+	f.made = f.made.With(objectKey(e.ref), sum)
 	return sum
 }
 
@@ -70,7 +67,7 @@ func (f *fingerprints) content(e *entry) Fingerprint {
 	}
 	text := astutil.Shape(f.c.storedForm(e.def))
 	for _, ref := range f.c.now.Dependencies(e.def) {
-		if on := f.c.entries[ref]; on != nil {
+		if on := f.c.entry(ref); on != nil {
 			below := f.content(on)
 			ref.Name = on.def.Head().StoredAs()
 			text += "\n" + object(ref) + " " + string(below[:])

@@ -33,8 +33,11 @@ type Graph struct {
 	catalog catalog.Catalog
 	// feeds is set by CacheFeeds.
 	feeds map[ident.Ref]*Feed
-	// fingerprints is for Rebuild.
-	fingerprints map[fingerprintInput]Fingerprint
+	// inheritedFeeds has those that Rebuild has taken from the previous graph, until then.
+	inheritedFeeds map[ident.Ref]*Feed
+	// fingerprints is for the next Rebuild, which must plan the objects in unshared again.
+	fingerprints fingerprintMap
+	unshared     []ident.Ref
 }
 
 // Catalog returns the definitions that the graph was built from.

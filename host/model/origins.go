@@ -10,6 +10,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/expr"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model/astutil"
 	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
@@ -63,7 +64,10 @@ func (g *Graph) Feeds() map[ident.Ref]*Feed {
 }
 
 // CacheFeeds computes the result of Feeds once. It must be called before the graph is shared.
-func (g *Graph) CacheFeeds() { g.feeds = g.findFeeds() }
+func (g *Graph) CacheFeeds() {
+	g.feeds = g.findFeeds()
+	g.inheritedFeeds = nil
+}
 
 func (g *Graph) findFeeds() map[ident.Ref]*Feed {
 	var stateful []*Node
@@ -83,8 +87,15 @@ func (g *Graph) findFeeds() map[ident.Ref]*Feed {
 
 	a := newFlowAnalysis(g)
 	ingestors := Plans[Ingestor](g)
-	feeds := make(map[ident.Ref]*Feed)
+	feeds := make(map[ident.Ref]*Feed, len(stateful))
+	var analyzed []*Node
 	for _, n := range stateful {
+		// The Peers of an operator with a watermark also depend on what lies downstream.
+		if feed := g.inheritedFeeds[n.Ref]; feed != nil && !astutil.UsesWatermark(n.Definition) {
+			feeds[n.Ref] = feed
+			continue
+		}
+		analyzed = append(analyzed, n)
 		in := a.into(n)
 		feed := &Feed{
 			Producers: in.producers(1), Endless: make(map[ident.Ref]bool),
@@ -106,8 +117,8 @@ func (g *Graph) findFeeds() map[ident.Ref]*Feed {
 		}
 		feeds[n.Ref] = feed
 	}
-	a.setExpirySources(stateful, feeds)
-	g.setPeers(stateful, feeds)
+	a.setExpirySources(analyzed, feeds)
+	g.setPeers(analyzed, feeds)
 	awaitWholeViews(stateful, feeds)
 	return feeds
 }
@@ -170,7 +181,7 @@ type flowAnalysis struct {
 func newFlowAnalysis(g *Graph) *flowAnalysis {
 	a := &flowAnalysis{
 		graph: g, udfs: g.function,
-		writers: map[ident.Name][]*Node{}, relays: map[ident.Name]*flow{}, inputs: map[*Node]*flow{},
+		writers: make(map[ident.Name][]*Node, len(g.Relays)), relays: map[ident.Name]*flow{}, inputs: map[*Node]*flow{},
 	}
 	for _, e := range Plans[Emitter](g) {
 		if relay := e.Policy.Relay; relay != nil {

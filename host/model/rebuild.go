@@ -3,19 +3,24 @@
 package model
 
 import (
+	"cmp"
+	"maps"
+	"slices"
+
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/model/astutil"
 	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
-// Rebuild is Build for the definitions of an earlier graph, after some drops and then some puts. The new graph
-// shares the plans of the views that the change does not concern, so neither graph may be modified.
+// Rebuild is Build for the definitions of an earlier graph, after some drops and then some puts. The new
+// graph shares the plans of the tables and views that the change does not concern, without visiting them.
+// So neither graph may be modified.
 func Rebuild(previous *Graph, drops []ident.Ref, puts []ast.Definition, options ...Option) (*Graph, fault.Diagnostics) {
 	reuse := planReuse{graph: previous, fingerprints: previous.fingerprints, touched: make(map[ident.Ref]bool)}
-	reuse.changed = make(map[ast.Definition]bool)
-	definitions := previous.catalog
+	definitions, changed := previous.catalog, slices.Clone(drops)
 	for _, ref := range drops {
 		reuse.touch(previous.catalog, definitions.Find(ref))
 		definitions = definitions.Without(ref)
@@ -23,33 +28,41 @@ func Rebuild(previous *Graph, drops []ident.Ref, puts []ast.Definition, options 
 	for _, def := range puts {
 		reuse.touch(previous.catalog, definitions.Find(definitions.Ref(def)))
 		reuse.touch(previous.catalog, def)
-		reuse.changed[def] = true
+		changed = append(changed, definitions.Ref(def))
 		definitions = definitions.With(def)
 	}
-	for _, ref := range drops {
-		for referrer := range definitions.Referrers(ref) {
-			reuse.changed[definitions.Find(referrer)] = true
-		}
+	reuse.invalidate(previous, definitions, changed)
+	if reuse.graph == nil {
+		c, all := newWhole(definitions, options)
+		c.reuse = reuse
+		return buildWhole(c, all)
 	}
-	c, all := newWhole(definitions, options)
-	c.reuse = reuse
-	return buildWhole(c, all)
+
+	c := newCandidate(definitions, options)
+	c.whole, c.reuse = true, reuse
+	graph, diagnostics := buildWhole(c, reuse.stale)
+	if graph != nil {
+		graph.inheritedFeeds = reuse.validFeeds(graph)
+	}
+	return graph, diagnostics
 }
 
 // planReuse finds the plans that Rebuild can share. The zero value finds none.
 type planReuse struct {
-	// graph is nil if no plan can be shared.
+	// graph is nil if no plan can be shared. fingerprints are valid even then.
 	graph        *Graph
-	fingerprints map[fingerprintInput]Fingerprint
+	fingerprints fingerprintMap
 	// touched has the tables and views that have changed, or whose readers have.
 	touched map[ident.Ref]bool
-	// changed has the new definitions, and those that name a dropped one.
-	changed map[ast.Definition]bool
+	// changed has the new, changed and dropped objects, and all that depend on them.
+	changed map[ident.Ref]bool
+	// stale lists all objects whose plans cannot be shared, by kind and name.
+	stale []ident.Ref
 }
 
 // touch records that a definition is added or removed. def may be nil.
 func (p *planReuse) touch(before catalog.Catalog, def ast.Definition) {
-	if def == nil {
+	if def == nil || ast.IsWriteLog(def) { // no plan depends on the routes of the log
 		return
 	}
 	// Other definitions can affect a view from afar, as the client of its emitter does.
@@ -58,73 +71,121 @@ func (p *planReuse) touch(before catalog.Catalog, def ast.Definition) {
 	}
 	p.touched[before.Declared(before.Ref(def))] = true
 	if owner := ast.OwnerOf(def); owner.Name != "" {
-		p.touched[ident.Ref{Domain: before.Domain, Kind: owner.Kind, Name: owner.Name}] = true
+		p.touched[owner.In(before.Domain)] = true
 	}
 	for _, r := range def.References() {
 		p.touched[before.Declared(ident.Ref{Domain: before.Domain, Kind: r.Kind, Name: r.Name})] = true
 	}
 }
 
-// unchanged reports whether the earlier graph has the same definition.
+// invalidate sets p.changed and p.stale, and removes the outdated fingerprints.
+func (p *planReuse) invalidate(previous *Graph, definitions catalog.Catalog, changed []ident.Ref) {
+	// The parts of a table or view depend on it and on its readers, although they name neither.
+	p.stale = slices.Clone(previous.unshared)
+	for owner := range p.touched {
+		for part := range definitions.Parts(owner) {
+			if part.Kind.Operator() {
+				p.stale = append(p.stale, part)
+			}
+			if part.Kind != ident.KindRelay {
+				continue
+			}
+			if old := previous.Relay(part.Name); old != nil && old.OfView != needsNoReader(definitions, definitions.Find(part)) {
+				changed = append(changed, part)
+			}
+		}
+	}
+
+	changed = catalog.Closure(changed, func(ref ident.Ref, add func(ident.Ref)) {
+		for referrer := range definitions.Referrers(ref) {
+			add(referrer)
+		}
+	})
+	p.changed = make(map[ident.Ref]bool, len(changed))
+	for _, ref := range changed {
+		p.changed[ref] = true
+		p.fingerprints = p.fingerprints.Without(objectKey(ref))
+	}
+	p.stale = append(p.stale, changed...)
+	slices.SortFunc(p.stale, catalog.CompareRefs)
+	p.stale = slices.Compact(p.stale)
+}
+
+// unchanged reports whether the earlier graph has the same definition, with the same dependencies.
 func (p *planReuse) unchanged(e *entry) bool {
-	return p.graph != nil && !p.changed[e.def]
+	return p.graph != nil && !p.changed[e.ref]
 }
 
-// schema returns the earlier plan of a schema, or nil.
-func (p *planReuse) schema(e *entry) *types.Schema {
-	if !p.unchanged(e) {
-		return nil
-	}
-	return p.graph.Schema(e.ref.Name)
-}
-
-// branch returns the earlier plan of a branch if it is equal, and otherwise plan.
-func (p *planReuse) branch(e *entry, plan *Branch) *Branch {
-	if !p.unchanged(e) {
-		return plan
-	}
-	if old := p.graph.Branch(e.ref.Name); *old == *plan {
-		return old
-	}
-	return plan
-}
-
-// relay is like branch.
-func (p *planReuse) relay(e *entry, plan *Relay) *Relay {
-	if !p.unchanged(e) {
-		return plan
-	}
-	old := p.graph.Relay(e.ref.Name)
-	sameParts := old.Schema == plan.Schema && old.Branch == plan.Branch && old.Fingerprint == plan.Fingerprint
-	if sameParts && old.Parallelism == plan.Parallelism && old.OfView == plan.OfView {
-		return old
-	}
-	return plan
-}
-
-// node returns the earlier plan of an operator if it is valid in next, which has its relays, or else nil.
-func (p *planReuse) node(e *entry, next *Graph) *Node {
-	if ast.OwnerOf(e.def).Kind != ident.KindView || !p.unchanged(e) || p.touched[ast.OwnerOf(e.def).In(e.ref.Domain)] {
-		return nil
-	}
-	old := p.graph.Node(e.ref.Kind, e.ref.Name)
-	if old == nil || !dependsOnlyOnNeighbors(old) {
-		return nil
-	}
-	for _, in := range old.Inputs {
-		if next.Relay(in.Relay.Ref.Name) != in.Relay {
-			return nil
+// withShared merges the new plans of a kind with those of the earlier graph that are not stale. All lists
+// are sorted by name.
+func withShared[T any](p *planReuse, kind ident.Kind, earlier, planned []*T, nameOf func(*T) ident.Name) []*T {
+	all := make([]*T, 0, len(earlier)+len(planned))
+	byName := func(plan *T, name ident.Name) int { return cmp.Compare(nameOf(plan), name) }
+	for _, ref := range p.stale {
+		if ref.Kind != kind {
+			continue
+		}
+		at, found := slices.BinarySearchFunc(earlier, ref.Name, byName)
+		all = append(all, earlier[:at]...)
+		if found {
+			at++
+		}
+		earlier = earlier[at:]
+		if plan := find(planned, ref.Name, nameOf); plan != nil {
+			all = append(all, plan)
 		}
 	}
-	for i, route := range old.Routes {
+	return append(all, earlier...)
+}
+
+// share adds the shared schemas, branches or relays to a graph that has the new ones.
+func (p *planReuse) share(g *Graph, kind ident.Kind) {
+	switch {
+	case p.graph == nil:
+	case kind == ident.KindSchema:
+		g.Schemas = withShared(p, kind, p.graph.Schemas, g.Schemas, (*types.Schema).Name)
+	case kind == ident.KindBranch:
+		g.Branches = withShared(p, kind, p.graph.Branches, g.Branches, func(b *Branch) ident.Name { return b.Ref.Name })
+	case kind == ident.KindRelay:
+		g.Relays = withShared(p, kind, p.graph.Relays, g.Relays, func(r *Relay) ident.Name { return r.Ref.Name })
+	}
+}
+
+// shareNodes is share for the operators of all kinds.
+func (p *planReuse) shareNodes(g *Graph) {
+	if p.graph == nil {
+		return
+	}
+	nodes := make([]*Node, 0, len(p.graph.Nodes)+len(g.Nodes))
+	nameOf := func(n *Node) ident.Name { return n.Ref.Name }
+	for _, k := range ast.Kinds {
+		nodes = append(nodes, withShared(p, k.Kind, p.graph.OfKind(k.Kind), g.OfKind(k.Kind), nameOf)...)
+	}
+	g.Nodes = nodes
+}
+
+// canShare reports whether the plan of an object stays valid until a change touches it, its dependencies,
+// or its table or view.
+func (g *Graph) canShare(ref ident.Ref) bool {
+	if ast.IsSQL(ref.Kind) || astutil.IsRelayOrSchema(ref) || ref.Kind == ident.KindBranch {
+		return true
+	}
+	n := g.Node(ref.Kind, ref.Name)
+	if n == nil || !dependsOnlyOnNeighbors(n) {
+		return false
+	}
+	owner := ast.OwnerOf(n.Definition).In(g.Domain)
+	if owner.Kind != ident.KindView && ast.AsWritableTable(g.catalog.Find(owner)) == nil {
+		return false
+	}
+	for i, route := range n.Routes {
 		// Other policies are applied by modifying the finished plan.
-		policy, _ := errorPolicy(next.catalog, e.def, i)
-		hasPolicy := route.Policy.Kind != PolicyWarn || policy == ast.PolicyIgnore || policy == ast.PolicySendTo
-		if hasPolicy || next.Relay(route.Relay.Ref.Name) != route.Relay {
-			return nil
+		policy, _ := errorPolicy(g.catalog, n.Definition, i)
+		if route.Policy.Kind != PolicyWarn || policy == ast.PolicyIgnore || policy == ast.PolicySendTo {
+			return false
 		}
 	}
-	return old
+	return true
 }
 
 // dependsOnlyOnNeighbors reports whether a plan follows from its view, its relays, and the readers of those.
@@ -142,4 +203,68 @@ func dependsOnlyOnNeighbors(n *Node) bool {
 	default: // of the others, only those that pass rows from relay to relay are known to qualify
 		return ast.StateOf(n.Ref.Kind) == ast.Stateless && len(n.Inputs) > 0 && len(n.Routes) > 0
 	}
+}
+
+// validFeeds returns the cached feeds of the earlier graph that also hold in next. Those are the feeds of
+// shared operators whose rows pass no relay with a changed writer.
+func (p *planReuse) validFeeds(next *Graph) map[ident.Ref]*Feed {
+	valid := maps.Clone(p.graph.feeds)
+	changedRelays := make(map[ident.Name]bool)
+	removed, added := Difference(p.graph.Nodes, next.Nodes)
+	for _, n := range slices.Concat(removed, added) {
+		if len(n.Dependencies) > 0 { // it affects the feeds upstream of a materialized relay
+			return nil
+		}
+		delete(valid, n.Ref)
+		if p.keepsOutput(n.Ref, next) {
+			continue
+		}
+		for _, route := range n.Routes {
+			for _, relay := range []*Relay{route.Relay, route.Policy.Relay} {
+				if relay != nil {
+					changedRelays[relay.Ref.Name] = true
+				}
+			}
+		}
+	}
+	maps.DeleteFunc(valid, func(ref ident.Ref, feed *Feed) bool {
+		for relay := range feed.ExpiryRelays {
+			if changedRelays[relay] {
+				return true
+			}
+		}
+		return ref.Kind == ident.KindRelay
+	})
+	return valid
+}
+
+// keepsOutput reports whether the old and the new plan of an operator are alike for the feeds downstream.
+func (p *planReuse) keepsOutput(ref ident.Ref, next *Graph) bool {
+	before, after := p.graph.Node(ref.Kind, ref.Name), next.Node(ref.Kind, ref.Name)
+	if before == nil || after == nil {
+		return false
+	}
+	if ast.IsWriteLog(before.Definition) && ast.IsWriteLog(after.Definition) { // a route lasts as long as its table
+		return true
+	}
+	return !p.changed[ref] && before.SameWiring(after) && p.graph.timedTable(before).Lead == next.timedTable(after).Lead
+}
+
+// Difference returns the elements that only before has, and those that only after has. It compares
+// pointers without following them. The common elements must have the same order in both lists.
+func Difference[T any](before, after []*T) (removed, added []*T) {
+	existed := make(map[*T]bool, len(before))
+	for _, element := range before {
+		existed[element] = true
+	}
+	for _, element := range after {
+		if !existed[element] {
+			added = append(added, element)
+			continue
+		}
+		at := slices.Index(before, element)
+		removed = append(removed, before[:at]...)
+		before = before[at+1:]
+	}
+	return append(removed, before...), added
 }

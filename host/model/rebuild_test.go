@@ -3,6 +3,7 @@
 package model_test
 
 import (
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -29,6 +30,16 @@ func TestRebuild(t *testing.T) {
 		{"CREATE INDEX i ON b (v)", ""},
 		{"CREATE OR REPLACE VIEW c AS SELECT sum(n) AS n FROM a", "b"},
 		{"ALTER TABLE t ADD COLUMN w BIGINT", ""},
+		{"CREATE TABLE f (k BIGINT, ts TIMESTAMP, WATERMARK FOR ts AS ts) FROM FILE 'f.json' DECODE JSON", "a b u"},
+		{"CREATE VIEW g AS SELECT k + 1 AS k FROM f; CREATE VIEW h AS SELECT k, count(*) AS n FROM g GROUP BY k", "a b u"},
+		{"CREATE VIEW j AS SELECT max(n) AS n FROM h; CREATE VIEW l AS SELECT n, count(*) AS m FROM j GROUP BY n", "a b u"},
+		{"CREATE OR REPLACE VIEW h AS SELECT k, count(*) AS n FROM g WHERE k > 3 GROUP BY k", "a b u"},
+		{"CREATE TABLE m (k BIGINT) FROM FILE 'm.json' DECODE JSON ON MESSAGE ERROR SEND TO bad", "a b u"},
+		{"CREATE VIEW n AS SELECT count(*) AS n FROM bad", "a b u"},
+		{"CREATE TABLE w (k BIGINT PRIMARY KEY)", "a b u l"},
+		{"DROP VIEW g CASCADE", "a b"},
+		{"ALTER TABLE u ADD COLUMN x BIGINT", "a b"},
+		{"DROP TABLE u", "a b"},
 	} {
 		before := graph.Catalog()
 		statements := nspltest.Parse[ast.Statement](t, step.change)
@@ -44,6 +55,15 @@ func TestRebuild(t *testing.T) {
 			t.Fatalf("%s: the graphs differ: %v", step.change, faults)
 		}
 
+		got.CacheFeeds()
+		if !reflect.DeepEqual(got.Feeds(), want.Feeds()) {
+			t.Errorf("%s: the feeds differ", step.change)
+		}
+		sameRelay := func(a, b *model.Relay) bool { return a.Same(b) && a.OfView == b.OfView }
+		sameCounts := len(got.Schemas) == len(want.Schemas) && len(got.Branches) == len(want.Branches)
+		if !slices.EqualFunc(got.Relays, want.Relays, sameRelay) || !sameCounts || len(got.Idle) != len(want.Idle) {
+			t.Errorf("%s: the relays, schemas, branches or idle tables differ", step.change)
+		}
 		for i, n := range got.Nodes {
 			if n.Fingerprint != want.Nodes[i].Fingerprint {
 				t.Errorf("%s: %v has another plan", step.change, n.Ref)
@@ -54,6 +74,31 @@ func TestRebuild(t *testing.T) {
 			}
 		}
 		graph = got
+	}
+}
+
+func TestRunRoutesNewTablesBeforeOtherStatements(t *testing.T) {
+	run := model.NewRun(catalog.New("farm", nil), model.CompileSQL(sql.Compiler()))
+	for _, step := range []struct {
+		change string
+		routes int
+	}{
+		{"CREATE TABLE a (k BIGINT)", 1},
+		{"CREATE TABLE b (k BIGINT)", 1},
+		{"CREATE TABLE c (k BIGINT)", 1},
+		{"CREATE VIEW v AS SELECT count(*) AS n FROM c", 3},
+		{"CREATE TABLE d (k BIGINT)", 4},
+		{"CREATE TABLE e (k BIGINT)", 4},
+		{"DROP TABLE a, d", 3},
+	} {
+		_, faults := run.Add(nspltest.Parse[ast.Statement](t, step.change))
+		if len(faults) > 0 || run.Lack() != "" {
+			t.Fatal(step.change, faults, run.Lack())
+		}
+		log := run.Catalog().Find(ident.Ref{Kind: ident.KindExpander, Name: ast.WriteLogName}).(*ast.CreateExpander)
+		if len(log.Routes) != step.routes {
+			t.Errorf("%s: the log has %d routes, want %d", step.change, len(log.Routes), step.routes)
+		}
 	}
 }
 

@@ -59,6 +59,9 @@ func (c *candidate) compileSQL() {
 	changed := slices.AppendSeq(slices.Clone(c.recent), maps.Keys(c.sql.failed))
 	for len(changed) > 0 {
 		affected := catalog.Closure(changed, func(ref ident.Ref, add func(ident.Ref)) {
+			if ast.IsWriteLog(c.now.Find(ref)) { // it names all writable tables, but its owner depends on none
+				return
+			}
 			add(c.now.Declared(ref))
 			for user := range c.now.Referrers(ref) {
 				add(user)

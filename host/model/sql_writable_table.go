@@ -86,7 +86,8 @@ func (c *candidate) describesWritableTable(def ast.Definition) bool {
 // first table, and drops it with the last.
 func (c *candidate) connectWriteLog() {
 	ref := c.ref(ident.KindExpander, ast.WriteLogName)
-	if !slices.ContainsFunc(c.recent, func(changed ident.Ref) bool { return changed.Kind == ident.KindTable }) {
+	isTable := func(changed ident.Ref) bool { return changed.Kind == ident.KindTable }
+	if c.defersWriteLog || !slices.ContainsFunc(c.recent, isTable) {
 		return
 	}
 	var tables []ident.Name

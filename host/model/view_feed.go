@@ -110,7 +110,6 @@ func (n *node) planFeed(plan *Relational) {
 	}
 	feed := &ViewFeed{
 		Route: route, Columns: n.feedColumns(plan.Result), Times: map[int]int64{},
-		Readers:   feedReaders(definitions, plan.Routes[route].Relay.Ref, sqlparts.FeedOf(def).Emitters),
 		Weighted:  sqlapi.FeedOf(definitions, def).Weighted,
 		Exclusive: def.DefKind() == ident.KindAggregator && !definitions.HasReader(plan.Routes[0].Relay.Ref.Name),
 	}
@@ -119,7 +118,11 @@ func (n *node) planFeed(plan *Relational) {
 			feed.Times[i] = t.Offset
 		}
 	}
-	if feed.Weighted && def.DefKind() == ident.KindResultTable {
+	// A feed can have many readers, and only the graph of a whole domain runs.
+	if n.b.c.whole {
+		feed.Readers = feedReaders(definitions, plan.Routes[route].Relay.Ref, sqlparts.FeedOf(def).Emitters)
+	}
+	if n.b.c.whole && feed.Weighted && def.DefKind() == ident.KindResultTable {
 		feed.UsedColumns = usedFeedColumns(definitions, plan.Routes[route].Relay.Ref, feed.Columns)
 	}
 	plan.Feed = feed
