@@ -49,28 +49,23 @@ type diff struct {
 func (x *execution) diff(d *registry.Domain, graph *model.Graph) *diff {
 	t := x.current()
 	actions := make(map[ident.Ref]action)
-	plans := outline.PlansOf(graph)
-	shared := make(map[*model.Node]bool, len(plans))
-	for _, plan := range plans {
-		shared[plan] = true
-	}
-	for _, plan := range t.whole.Plans {
-		if shared[plan] {
-			continue
-		}
+	removed, added := model.Difference(t.whole.Plans, outline.PlansOf(graph))
+	for _, plan := range removed {
 		actions[plan.Ref] = remove
 		if ref, ok := graph.Counterpart(plan); ok && ref != plan.Ref {
 			actions[plan.Ref] = recreate // its new instance starts under the new name
 		}
 	}
-	for _, plan := range plans {
+	// An operator that was dropped and created again can have the same plan.
+	redefined := slices.DeleteFunc(t.whole.Redefined(d), func(plan *model.Node) bool { return actions[plan.Ref] != keep })
+	for _, plan := range append(added, redefined...) {
 		ref, old := plan.Ref, t.whole.ByRef[plan.Ref]
 		switch def := d.Definitions.At(keyOf(ref)); {
 		case old == nil:
 			actions[ref] = add
 		case old.StorageName() != plan.StorageName(): // the name now belongs to another operator
 			actions[ref] = recreate
-		case def == nil || def.Created != t.whole.Created[ref]: // dropped and created again in skipped revisions
+		case def == nil || def.Created != t.whole.Created(ref): // dropped and created again in skipped revisions
 			actions[ref] = recreate
 		case old == plan: // its relays are shared too
 		case old.Parallelism != plan.Parallelism || t.whole.TouchesRescaled(old, graph):
@@ -109,6 +104,9 @@ func (d *diff) has(match func(action) bool) bool {
 
 // plans returns the operators of the running graph whose action matches, upstream first.
 func (d *diff) plans(match func(action) bool) (matching []*model.Node) {
+	if !match(keep) && !d.has(match) {
+		return nil
+	}
 	for _, plan := range d.from.whole.UpstreamFirst {
 		if match(d.actions[plan.Ref]) {
 			matching = append(matching, plan)

@@ -3,13 +3,11 @@
 package engine
 
 import (
-	"cmp"
 	"fmt"
 	"hash/fnv"
 	"slices"
 	"strings"
 
-	"github.com/nervix-go/nervix/host/engine/epochstore"
 	"github.com/nervix-go/nervix/host/engine/outline"
 	"github.com/nervix-go/nervix/host/flow/epoch"
 	"github.com/nervix-go/nervix/host/kernel/ident"
@@ -29,13 +27,20 @@ type grouping struct {
 	// gates has epoch.Operator.Gates of all operators in groups, and mixed epoch.Operator.Mixed by ingestor.
 	gates map[*model.Node][]ident.Name
 	mixed map[ident.Name][]ident.Name
+	// writeLog is nil if the domain has none.
+	writeLog *model.Node
+	// descriptions caches describeOperator.
+	descriptions map[*model.Node]*operatorDescription
 }
 
 // newGrouping walks upstream from each operator that merges changes, through the operators that SQL has
 // generated, up to the ingestors. A processor of the user ends the walk, since it may keep rows for any
 // time.
 func newGrouping(t *topology) *grouping {
-	g := &grouping{topology: t, parent: make(map[*model.Node]*model.Node), aligned: make(map[*model.Node]bool)}
+	g := &grouping{
+		topology: t, parent: make(map[*model.Node]*model.Node, len(t.whole.Plans)), aligned: make(map[*model.Node]bool),
+		writeLog: t.whole.ByRef[writeLogKey.In(t.domain.Name)], descriptions: make(map[*model.Node]*operatorDescription),
+	}
 	readerOfTable := make(map[ident.Name]*model.Node)
 	tableOf := make(map[ident.Name]ident.Name)
 	for _, plan := range slices.Backward(t.whole.UpstreamFirst) {
@@ -77,13 +82,15 @@ func mergesChanges(plan *model.Node) bool {
 
 // sharesWriteLog reports whether an operator is in the epoch group of the write log, for which commits wait.
 func (g *grouping) sharesWriteLog(plan *model.Node) bool {
-	log := g.whole.ByRef[writeLogKey.In(plan.Ref.Domain)]
-	return log != nil && g.root(plan) == g.root(log)
+	return g.writeLog != nil && g.root(plan) == g.root(g.writeLog)
 }
 
 // findGates sets g.gates and g.mixed. tableOf has the table of each generated ingestor.
 func (g *grouping) findGates(tableOf map[ident.Name]ident.Name) {
 	g.gates, g.mixed = make(map[*model.Node][]ident.Name), make(map[ident.Name][]ident.Name)
+	if !slices.ContainsFunc(g.graph.OfKind(ident.KindIngestor), g.has) {
+		return
+	}
 	for _, plan := range g.whole.UpstreamFirst {
 		if !g.has(plan) {
 			continue
@@ -116,11 +123,15 @@ func (g *grouping) findGates(tableOf map[ident.Name]ident.Name) {
 func (g *grouping) has(plan *model.Node) bool { return g.parent[plan] != nil }
 
 func (g *grouping) root(plan *model.Node) *model.Node {
-	for g.has(plan) && g.parent[plan] != plan {
-		g.parent[plan] = g.parent[g.parent[plan]]
-		plan = g.parent[plan]
+	parent := g.parent[plan]
+	if parent == nil || parent == plan {
+		return plan
 	}
-	return plan
+	root := g.root(parent)
+	if root != parent {
+		g.parent[plan] = root
+	}
+	return root
 }
 
 // merge adds plan, with any group that it has, to the group of member.
@@ -151,11 +162,12 @@ func (g *grouping) feeds(relay ident.Name) bool {
 // The levels follow the stages of the whole graph. So a drained operator, which takes no input, never
 // applies backpressure to one that a pause or another group waits for.
 func (g *grouping) groups(finalOnly bool) (all []*epoch.Group) {
-	members, levels := make(map[*model.Node][]*model.Node), make(map[*model.Node]int)
-	for stage, plans := range g.whole.Stages() {
+	members, levels := make(map[*model.Node][]*model.Node), make(map[*model.Node]int, len(g.whole.Plans))
+	for stage, plans := range g.whole.Stages {
 		for _, plan := range plans {
 			if g.has(plan) {
-				members[g.root(plan)] = append(members[g.root(plan)], plan)
+				root := g.root(plan)
+				members[root] = append(members[root], plan)
 			}
 			if plan.Ref.Kind != ident.KindIngestor {
 				levels[plan] = stage + 1
@@ -170,62 +182,30 @@ func (g *grouping) groups(finalOnly bool) (all []*epoch.Group) {
 
 // describe returns the group of some operators, which are listed upstream first.
 func (g *grouping) describe(plans []*model.Node, levels map[*model.Node]int, finalOnly bool) *epoch.Group {
-	group := &epoch.Group{Operators: make(map[ident.Name]epoch.Operator), Deferred: finalOnly}
+	group := &epoch.Group{Operators: make(map[ident.Name]epoch.Operator, len(plans)), Deferred: finalOnly}
 	group.EarlyExports = make(map[ident.Name]ident.Name)
 	eventTime := slices.ContainsFunc(plans, followsWatermark)
 	eventual, id := make(map[*model.Node]string), fnv.New64a()
 	for _, plan := range plans {
-		for _, relay := range outline.InputsOf(plan) {
-			for _, writer := range g.whole.Writers[relay] {
-				reason := eventual[writer]
-				if !g.has(writer) {
-					reason = "it reads a relay of " + g.title(writer)
-				}
-				if function := ast.FunctionOf(writer.Definition); function != "" && !g.has(writer) {
-					reason = "it reads the results of FUNCTION " + string(function)
-				}
-				eventual[plan] = cmp.Or(eventual[plan], reason)
-			}
+		if reason := g.whyEventual(plan, eventual); reason != "" {
+			eventual[plan] = reason
 		}
 		group.Deferred = group.Deferred && eventual[plan] == "" && !g.needsEarlyResults(plan)
 		group.HasSenders = group.HasSenders || hasSenders(plan)
-		fmt.Fprintln(id, plan.Ref, plan.Fingerprint, g.domain.Definitions.At(keyOf(plan.Ref)).Created)
-		if !joinsGroup(plan) {
-			continue
-		}
-		op := epoch.Operator{Title: g.title(plan), Eventual: eventual[plan], Role: epoch.Role{
-			Level: levels[plan], Feeds: make(map[ident.Name]bool), Aligned: g.aligned[plan], EventTime: eventTime,
-			Ungated: eventual[plan] != "",
-		}}
+		at := groupPosition{level: levels[plan], eventual: eventual[plan], aligned: g.aligned[plan], eventTime: eventTime}
 		if !holdsRows(plan) { // it shares the last round, which saves one
-			op.Level = levels[plans[len(plans)-1]]
+			at.level = levels[plans[len(plans)-1]]
 		}
-		op.Readers = g.feedReaders(plan)
-		op.Gates, op.Mixed = g.gates[plan], g.mixed[plan.Ref.Name]
-		op.Next = make(map[ident.Name][]ident.Name)
-		for _, relay := range g.whole.Outputs[plan] {
-			if g.feeds(relay) {
-				op.Feeds[relay] = true
-				op.Next[relay] = g.next(relay)
-			}
+		description := g.describeOperator(plan, at)
+		_, _ = id.Write(description.hashed) // a hash never fails
+		if description.joins {
+			group.Operators[plan.Ref.Name] = description.Operator
 		}
-		if sender := plan.Routes[0].Policy.Letters; sender != nil && sender.Rereads {
-			// Otherwise all views of the table would be loading while one replays it.
-			delete(op.Next, plan.Routes[0].Policy.Relay.Ref.Name)
-		}
-		for _, task := range outline.TasksOf(plan) {
-			op.Shards = append(op.Shards, g.domain.ShardOfTask(task))
-		}
-		if plan.Ref.Kind == ident.KindResultTable {
-			op.Table = epochstore.RecordName(g.domain, plan.Ref.Name)
-			if h := model.PlanOf[model.ResultTable](plan).Handover; h.Export != nil && !h.Retired() {
+		if table := model.PlanOf[model.ResultTable](plan); table != nil {
+			if h := table.Handover; h.Export != nil && !h.Retired() {
 				group.EarlyExports[plan.Ref.Name] = h.Export.Relay
 			}
 		}
-		fmt.Fprintln(id, op)
-		slices.Sort(op.Shards)
-		op.Shards = slices.Compact(op.Shards)
-		group.Operators[plan.Ref.Name] = op
 	}
 	if !group.Deferred {
 		group.GuestInputs = guestInputs(plans, group.Operators)
@@ -237,6 +217,24 @@ func (g *grouping) describe(plans []*model.Node, levels map[*model.Node]int, fin
 		g.describeLagReaders(group)
 	}
 	return group
+}
+
+// whyEventual returns epoch.Operator.Eventual. upstream has that of the operators above plan.
+func (g *grouping) whyEventual(plan *model.Node, upstream map[*model.Node]string) string {
+	for _, in := range plan.Inputs {
+		for _, writer := range g.whole.Writers[in.Relay.Ref.Name] {
+			switch {
+			case upstream[writer] != "":
+				return upstream[writer]
+			case g.has(writer):
+			case ast.FunctionOf(writer.Definition) != "":
+				return "it reads the results of FUNCTION " + string(ast.FunctionOf(writer.Definition))
+			default:
+				return "it reads a relay of " + g.title(writer)
+			}
+		}
+	}
+	return ""
 }
 
 // needsEarlyResults reports whether an operator has an endless source, follows the clock, or has results
@@ -263,6 +261,9 @@ func guestInputs(plans []*model.Node, operators map[ident.Name]epoch.Operator) m
 		if plan.Ref.Kind == ident.KindInvoker {
 			invokers[plan.Ref.Name] = true
 		}
+	}
+	if len(invokers) == 0 {
+		return inputs
 	}
 	for name, op := range operators {
 		for _, next := range op.Next {

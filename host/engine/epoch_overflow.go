@@ -65,7 +65,7 @@ func (g *grouping) observers(plans []*model.Node) []ident.Shard {
 
 // outputs returns the groupOutputs of the topology, whose components must be subscribed.
 func (g *grouping) outputs() *groupOutputs {
-	out := &groupOutputs{make(map[*owner.Owner][]ident.Name), make(map[*owner.Subscription]string)}
+	out := &groupOutputs{make(map[*owner.Owner][]ident.Name, len(g.relays)), make(map[*owner.Subscription]string)}
 	for p, b := range g.relays {
 		for _, writer := range g.whole.Writers[p.relay] {
 			if g.has(writer) && slices.Contains(g.blockingOutputs(writer), p.relay) {
@@ -74,7 +74,7 @@ func (g *grouping) outputs() *groupOutputs {
 		}
 	}
 	for _, c := range g.components {
-		plan := g.whole.ByRef[c.ref]
+		plan := c.plan
 		if g.has(plan) {
 			continue
 		}

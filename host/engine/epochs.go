@@ -47,6 +47,8 @@ type epochs struct {
 	// guarded by execution.changing.
 	following *taskGroup
 	followed  ident.Revision
+	// grouping is that of the current topology, and is guarded likewise.
+	grouping *grouping
 }
 
 func (e *epochs) enabled() bool { return e.model.Load() != 0 }
@@ -59,6 +61,8 @@ func (e *Engine) DeferEpochs() { e.epochsDeferred.Store(true) }
 // the lanes must not run meanwhile.
 func (x *execution) configureEpochs(t *topology) error {
 	grouping := newGrouping(t)
+	grouping.inherit(x.epochs.grouping)
+	x.epochs.grouping = grouping
 	groups := grouping.groups(x.engine.epochsDeferred.Load())
 	for _, g := range groups {
 		g.SharesRecord = !x.engine.upgrading.Load()
@@ -68,12 +72,12 @@ func (x *execution) configureEpochs(t *topology) error {
 	}
 	var ports []*driver.Port
 	for _, c := range t.components {
-		plan := t.whole.ByRef[c.ref]
+		plan := c.plan
 		c.delaysCommits.Store(grouping.has(plan) && grouping.sharesWriteLog(plan))
-		if isLookup(c.plan) && plan != nil {
+		if isLookup(plan) {
 			c.lookupInputs.Store(new(grouping.lookupInputs(plan)))
 		}
-		if grouping.has(plan) && joinsGroup(plan) {
+		if grouping.has(plan) && grouping.descriptions[plan].joins {
 			ports = append(ports, c.epochs)
 		}
 		for i, in := range c.inputs {

@@ -124,7 +124,7 @@ func newExecution(e *Engine, shard ident.ShardID, d *registry.Domain) *execution
 	})
 	x.region = x.newRegion()
 	x.hub.Skew = d.Pacing.Skew
-	x.topology.Store(&topology{graph: &model.Graph{}, whole: &outline.Outline{}})
+	x.topology.Store(&topology{graph: &model.Graph{}, whole: outline.Empty()})
 	return x
 }
 

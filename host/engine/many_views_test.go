@@ -4,6 +4,7 @@ package engine
 
 import (
 	"fmt"
+	"reflect"
 	"runtime"
 	"strings"
 	"testing"
@@ -11,6 +12,7 @@ import (
 	"weak"
 
 	"github.com/nervix-go/nervix/host/engine/graphcache"
+	"github.com/nervix-go/nervix/host/engine/outline"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/operator/nodetest"
@@ -106,6 +108,48 @@ func TestViewsDoNotRetainTheGraphOfTheirCreation(t *testing.T) {
 			if graphs[i].Value() != nil {
 				t.Errorf("the graph is retained after %s", query)
 			}
+		}
+	})
+}
+
+// A node that has followed each change must agree with one that starts from the final definitions.
+func TestChangedTopologyEqualsANewOne(t *testing.T) {
+	bubble(t, func(n *node) {
+		n.runViews(2)
+		x := n.e.execution(nodetest.Domain)
+		untouched := x.current().byRef[x.current().whole.Writers["v1"][0].Ref][0]
+		for _, statement := range []string{
+			"CREATE TABLE t (k BIGINT PRIMARY KEY, v BIGINT)",
+			"CREATE VIEW a AS SELECT v, count(*) AS n FROM t GROUP BY v",
+			"CREATE VIEW b AS SELECT max(n) AS n FROM a",
+			"CREATE TABLE u (k BIGINT PRIMARY KEY)",
+			"CREATE VIEW c AS SELECT bed, k FROM v0 JOIN u ON n = k",
+			"CREATE VIEW plain AS SELECT bed FROM outs",
+			"CREATE VIEW d AS SELECT count(*) AS n FROM plain",
+			"DROP VIEW b",
+			"DROP VIEW d",
+			"ALTER TABLE t ADD COLUMN w BIGINT",
+			"DROP TABLE u CASCADE",
+		} {
+			n.must(n.apply(n.plannedMutation(statement)))
+			pass(time.Second)
+			expect := func(what string, got, want any) {
+				if !reflect.DeepEqual(got, want) {
+					t.Errorf("%s: %s differs", statement, what)
+				}
+			}
+			current := x.current()
+			expect("the revision", current.domain.Model, n.state.Domains[nodetest.Domain].Model)
+			expect("the outline", current.whole, outline.Empty().Next(current.graph, current.domain))
+			expect("the number of operators", len(current.byRef), len(current.whole.Plans))
+			expect("the number of buffers", len(current.relays), len(current.graph.Relays))
+			expect("an untouched component", current.find(untouched.task) == untouched, true)
+
+			fresh := newGrouping(current)
+			fresh.groups(false)
+			x.changing.Lock()
+			expect("an epoch group", x.epochs.grouping.descriptions, fresh.descriptions)
+			x.changing.Unlock()
 		}
 	})
 }

@@ -131,7 +131,8 @@ func (p *pause) drained() []*component {
 	if p.scope == nil {
 		return nil
 	}
-	return slices.DeleteFunc(p.running(p.whole.UpstreamFirst), func(c *component) bool { return !p.scope.drains(c.plan) })
+	outside := func(plan *model.Node) bool { return !p.scope.drains(plan) }
+	return p.running(slices.DeleteFunc(slices.Clone(p.whole.UpstreamFirst), outside))
 }
 
 // flush flushes the operators that the pause has yet to drain.

@@ -21,8 +21,8 @@ const unfinishedWorkWait = time.Second
 // addsEmitter reports whether a change creates an emitter. That may continue where a dropped one stops, so no
 // row between the two may be discarded.
 func (d *diff) addsEmitter() bool {
-	return slices.ContainsFunc(outline.PlansOf(d.to), func(plan *model.Node) bool {
-		return plan.Ref.Kind == ident.KindEmitter && d.formerRef(plan).Name == "" && !retired.Is(plan.Definition)
+	return slices.ContainsFunc(d.to.OfKind(ident.KindEmitter), func(plan *model.Node) bool {
+		return d.formerRef(plan).Name == "" && !retired.Is(plan.Definition)
 	})
 }
 
@@ -30,7 +30,7 @@ func (d *diff) addsEmitter() bool {
 // upstream first. They belong to dropped tables, views or generations, and feed nothing that remains.
 // The result also has the draining result tables above them, which must ignore their backpressure.
 func (s *pauseScope) discardable() []*model.Node {
-	if s.relocation != nil {
+	if s.relocation != nil || !s.has(action.stops) {
 		return nil
 	}
 	whole := s.from.whole
@@ -41,7 +41,8 @@ func (s *pauseScope) discardable() []*model.Node {
 			mayBeContinued := addsEmitter && model.PlanOf[model.Emitter](plan).Changes == nil
 			return !mayBeContinued && (s.successor(plan) == nil || s.detaches(plan))
 		}
-		return ast.IsLetters(plan.Definition) || ast.IsGenerated(plan.Definition) && s.successor(plan) == nil
+		dropped := s.actions[plan.Ref] != keep && s.successor(plan) == nil
+		return ast.IsLetters(plan.Definition) || ast.IsGenerated(plan.Definition) && dropped
 	}
 	needed := make(map[*model.Node]bool)
 	for _, plan := range whole.Upstream(slices.DeleteFunc(slices.Clone(whole.Plans), needsNoRows)) {

@@ -92,11 +92,11 @@ func (s *pauseScope) request(upgrading bool) pauseplan.Request {
 	whole := s.from.whole
 	r := pauseplan.Request{Split: s.from.domain.Split(), Moves: s.relocation != nil, Discarded: s.discardable()}
 	r.ExtraMeeting = upgrading && r.Moves && s.relocation.Relocation.Reason == registry.PlacementReason
-	for _, stage := range whole.Stages() {
-		stateless := func(plan *model.Node) bool { return roleOf(plan) != processor || !s.pausesState(plan) }
+	for _, stage := range whole.Stages {
+		stateless := func(plan *model.Node) bool { return !s.pausesState(plan) || roleOf(plan) != processor }
 		r.Stages = append(r.Stages, pauseplan.Stage{
 			Drained: slices.DeleteFunc(slices.Clone(stage), func(plan *model.Node) bool { return !s.drains(plan) }),
-			Paused:  slices.DeleteFunc(stage, stateless),
+			Paused:  slices.DeleteFunc(slices.Clone(stage), stateless),
 		})
 	}
 	if r.Moves {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"hash/fnv"
 	"io"
+	"maps"
 	"slices"
 	"sync/atomic"
 
@@ -158,17 +159,38 @@ func (t *topology) links() map[link]bool {
 // wireRelays creates the buffers of next: the subtasks that the shard owns, and the stand-ins of its
 // links. A buffer keeps its batches and counters as long as its port exists. If the schema or branching
 // of its relay changes, so do all readers and writers, and it is empty.
-func (x *execution) wireRelays(previous, next *topology, links map[link]bool) {
-	next.relays = make(map[port]*buffer, len(next.graph.Relays))
-	for _, relay := range next.graph.Relays {
+//
+// It returns the ports of either topology that may have changed, each once.
+func (x *execution) wireRelays(previous, next *topology, links map[link]bool) []port {
+	rewired := make(map[port]bool)
+	next.relays = make(map[port]*buffer)
+	relays := next.graph.Relays
+	if staysUnsplit(previous, next) {
+		var removed []*model.Relay
+		removed, relays = changedRelays(previous, next)
+		next.relays = maps.Clone(previous.relays)
+		for _, relay := range removed {
+			for _, subtask := range ident.Subtasks(relay.Parallelism) {
+				p := port{relay.Ref.Name, subtask, home}
+				delete(next.relays, p)
+				rewired[p] = true
+			}
+		}
+	} else {
+		for p := range previous.relays {
+			rewired[p] = true
+		}
+	}
+
+	// The homes come first, so that a link adds only its stand-in.
+	for _, relay := range relays {
 		for _, subtask := range ident.Subtasks(relay.Parallelism) {
 			if p := next.portOf(relay, subtask, outbox); p.side == home {
 				next.relays[p] = x.wireBuffer(previous, relay, p)
+				next.relays[p].SetDiscarding(relay.OfView && len(next.whole.Readers[p.relay]) == 0)
+				rewired[p] = true
 			}
 		}
-	}
-	for p, b := range next.relays {
-		b.SetDiscarding(next.graph.Relay(p.relay).OfView && len(next.whole.Readers[p.relay]) == 0)
 	}
 	for l := range links {
 		p := l.source()
@@ -178,8 +200,25 @@ func (x *execution) wireRelays(previous, next *topology, links map[link]bool) {
 		if next.relays[p] == nil {
 			next.relays[p] = x.wireBuffer(previous, next.graph.Relay(l.Relay), p)
 			next.relays[p].SetDiscarding(false) // it may have been the home
+			rewired[p] = true
 		}
 	}
+	return slices.Collect(maps.Keys(rewired))
+}
+
+// changedRelays returns the plans of relays that only previous has, and those of next that are new or may
+// have other readers.
+func changedRelays(previous, next *topology) (removed, changed []*model.Relay) {
+	removed, changed = model.Difference(previous.graph.Relays, next.graph.Relays)
+	oldPlans, newPlans := model.Difference(previous.whole.Plans, next.whole.Plans)
+	for _, plan := range append(oldPlans, newPlans...) {
+		for _, name := range outline.InputsOf(plan) {
+			if relay := next.graph.Relay(name); relay != nil && !slices.Contains(changed, relay) {
+				changed = append(changed, relay)
+			}
+		}
+	}
+	return removed, changed
 }
 
 func (x *execution) wireBuffer(previous *topology, relay *model.Relay, p port) *buffer {

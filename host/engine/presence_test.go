@@ -123,7 +123,7 @@ func TestScansArePhysicalAndTTLIsDomainTime(t *testing.T) {
 			relay := owner.New(owner.Config{Capacity: 1, TTL: ttl, Now: func() (vtime.Logical, bool) {
 				return vtime.LogicalFromNS(int64(domain(time.Since(began)))), true
 			}})
-			x.publish(&topology{relays: map[port]*buffer{{relay: "r"}: {Owner: relay}}}, nil, nil)
+			x.publish(&topology{relays: map[port]*buffer{{relay: "r"}: {Owner: relay}}}, topologyChange{}, nil, nil)
 			x.start(false, vtime.Boot{})
 			defer x.close(0)
 			boundary := ttl * rate.div / rate.mul

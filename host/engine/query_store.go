@@ -68,7 +68,7 @@ func (e storeEngine) OpenSubtask(
 	for _, x := range executions {
 		t := x.current()
 		c := t.find(task)
-		if c == nil || !runOf(x.built).continuesIn(d) || t.whole.Created[table.Ref] != created {
+		if c == nil || !runOf(x.built).continuesIn(d) || t.whole.Created(table.Ref) != created {
 			continue
 		}
 		if running := (runningTable{c}); c.plan.State == table.State && !running.ended() {

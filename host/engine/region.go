@@ -32,16 +32,16 @@ func (x *execution) newRegion() *region.Region {
 
 // regionPlans returns the operators that join the region when they are built: the write log, and the SQL
 // operators that get all their rows from it or from constants. Those behind an ingestor commit alone, so
-// that each can delay its commits during a backlog.
-func regionPlans(whole *outline.Outline) map[*model.Node]bool {
-	if !slices.ContainsFunc(whole.Plans, func(plan *model.Node) bool { return ast.IsWriteLog(plan.Definition) }) {
+// that each can delay its commits during a backlog. Only the candidates are sure to be covered.
+func regionPlans(whole *outline.Outline, candidates []*model.Node) map[*model.Node]bool {
+	if log := whole.ByRef[writeLogKey.In(whole.Graph.Domain)]; log == nil || !ast.IsWriteLog(log.Definition) {
 		return nil
 	}
 	joins := make(map[*model.Node]bool)
 	writtenOutside := func(relay ident.Name) bool {
 		return slices.ContainsFunc(whole.Writers[relay], func(writer *model.Node) bool { return !joins[writer] })
 	}
-	for _, plan := range whole.UpstreamFirst {
+	for _, plan := range whole.Upstream(candidates) {
 		suits := regionKinds[plan.Ref.Kind] && ast.IsGenerated(plan.Definition) && !followsWatermark(plan)
 		joins[plan] = suits && !slices.ContainsFunc(outline.InputsOf(plan), writtenOutside)
 	}
@@ -54,7 +54,7 @@ func (t *topology) internalRelays(links map[link]bool) region.Relays {
 	for l := range links {
 		linked[l.Relay] = true
 	}
-	internal := make(region.Relays)
+	internal := make(region.Relays, len(t.relays))
 	leaks := func(reader *model.Node) bool {
 		if slices.ContainsFunc(t.byRef[reader.Ref], func(c *component) bool { return c.region == nil }) {
 			return true
@@ -100,7 +100,7 @@ func (x *execution) narrowRegion(previous, next *topology) error {
 
 // groupsInRegion returns those of some groups that have a member of the region.
 func (t *topology) groupsInRegion(groups []*epoch.Group) (ids []epoch.GroupID) {
-	members := make(map[ident.Name]bool)
+	members := make(map[ident.Name]bool, len(t.components))
 	for _, c := range t.components {
 		if c.region != nil {
 			members[c.ref.Name] = true

@@ -3,6 +3,8 @@
 package engine
 
 import (
+	"maps"
+
 	"github.com/nervix-go/nervix/host/engine/outline"
 	"github.com/nervix-go/nervix/host/flow/relay/remote"
 	"github.com/nervix-go/nervix/host/kernel/ident"
@@ -35,9 +37,28 @@ type topology struct {
 	upstreamFirst []*component               // every component follows those that feed it
 }
 
-func (t *topology) index() {
-	t.byRef = make(map[ident.Ref][]*component, len(t.components))
-	for _, c := range t.components {
+// topologyChange lists what two consecutive topologies do not share.
+type topologyChange struct {
+	// replaced has components of the first, and changed of the second, each with all subtasks.
+	replaced, changed []*component
+	// rewired has ports of either.
+	rewired []port
+}
+
+// staysUnsplit reports whether two topologies each run their whole graph, so that nothing moves between them.
+func staysUnsplit(previous, next *topology) bool {
+	return previous.domain != nil && !previous.domain.Split() && !next.domain.Split() && next.shard == 0
+}
+
+func (t *topology) index(previous *topology, replaced, changed []*component) {
+	t.byRef = maps.Clone(previous.byRef)
+	if t.byRef == nil {
+		t.byRef = make(map[ident.Ref][]*component, len(changed))
+	}
+	for _, c := range replaced {
+		delete(t.byRef, c.ref)
+	}
+	for _, c := range changed {
 		t.byRef[c.ref] = append(t.byRef[c.ref], c)
 	}
 	t.upstreamFirst = t.running(t.whole.UpstreamFirst)

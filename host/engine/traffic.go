@@ -78,8 +78,15 @@ func (e *edge) count(counter uint64) bool {
 const subtaskShift = 16
 
 // storedTraffic returns the history of the edges of a shard, including those that it has gained from others.
-func (e *Engine) storedTraffic(shard ident.ShardID) map[state.Edge]state.Traffic {
-	stored := e.config.Store.GetTraffic(shard)
+// If operators are given, it may omit the edges of the others.
+func (e *Engine) storedTraffic(shard ident.ShardID, operators ...*model.Node) map[state.Edge]state.Traffic {
+	wanted := make(map[ident.Name]bool)
+	for _, plan := range operators {
+		wanted[plan.StorageName()] = true
+	}
+	stored := slices.DeleteFunc(e.config.Store.GetTraffic(shard), func(t state.Traffic) bool {
+		return len(wanted) > 0 && !wanted[t.Edge.Node]
+	})
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return newestTraffic(cmp.Or(e.mu.domains[shard.Domain], &domainState{}).traffic, stored)
@@ -163,7 +170,9 @@ func (c *component) eachEdge(visit func(e *edge, counter uint64)) {
 
 // publish reconfigures operators by calling updates, and makes next the current topology. An edge
 // keeps its history as long as it connects the same operator and relay. The lanes must not be running.
-func (x *execution) publish(next *topology, stored map[state.Edge]state.Traffic, updates []func()) {
+func (x *execution) publish(
+	next *topology, change topologyChange, stored map[state.Edge]state.Traffic, updates []func(),
+) {
 	h := &x.traffic
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -172,7 +181,7 @@ func (x *execution) publish(next *topology, stored map[state.Edge]state.Traffic,
 		return name
 	}
 	previous := make(map[state.Edge][]*edge)
-	for _, c := range x.current().components {
+	for _, c := range change.replaced {
 		c.eachEdge(func(e *edge, counter uint64) {
 			e.count(counter)
 			h.storesDue = 2
@@ -182,7 +191,7 @@ func (x *execution) publish(next *topology, stored map[state.Edge]state.Traffic,
 	for _, update := range updates {
 		update()
 	}
-	for _, c := range next.components {
+	for _, c := range change.changed {
 		c.received, c.sent = loadEdges(c.plan, c.task.Subtask, c.created, stored)
 		c.eachEdge(func(e *edge, counter uint64) {
 			if old := previous[endpoints(e.name)]; len(old) > 0 {
@@ -193,12 +202,17 @@ func (x *execution) publish(next *topology, stored map[state.Edge]state.Traffic,
 			e.offset = e.rows - counter
 		})
 	}
-	depths := make(map[port]*depthHistory, len(next.relays))
-	for name, relay := range next.owned {
-		depths[name] = cmp.Or(h.depths[name], new(depthHistory))
-		depths[name].relay = relay
+	if h.depths == nil {
+		h.depths = make(map[port]*depthHistory)
 	}
-	h.depths = depths
+	for _, p := range change.rewired {
+		if p.side != home || next.relays[p] == nil {
+			delete(h.depths, p)
+			continue
+		}
+		h.depths[p] = cmp.Or(h.depths[p], new(depthHistory))
+		h.depths[p].relay = next.relays[p]
+	}
 	x.topology.Store(next)
 	x.changedAt.Store(osclock.Mono().NS())
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/nervix-go/nervix/host/flow/origin"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/observe/describe"
 	"github.com/nervix-go/nervix/host/operator/ingestor"
 	"github.com/nervix-go/nervix/host/operator/upstream"
@@ -30,7 +31,9 @@ func (x *execution) connectUpstream(next *topology) error {
 	feeds, tracked := maps.Clone(next.graph.Feeds()), make(map[ident.Ref]bool)
 	for _, feed := range feeds {
 		for _, ref := range feed.Producers {
-			tracked[ref] = true
+			if ref.Kind == ident.KindIngestor {
+				tracked[ref] = true
+			}
 		}
 	}
 	maps.DeleteFunc(feeds, func(ref ident.Ref, _ *model.Feed) bool { return next.byRef[ref] == nil })
@@ -88,9 +91,12 @@ func (p *pause) awaitUntracked(ctx context.Context, change shardChange) {
 	var sources []*component
 	for _, feed := range change.to.Feeds() {
 		for _, ref := range feed.Producers {
+			if ref.Kind != ident.KindIngestor {
+				continue
+			}
 			for _, c := range t.byRef[ref] {
 				plan := t.graph.Ingestor(ref.Name)
-				if plan == nil || plan.Ref != ref || x.hub.Source(c.task) != nil || slices.Contains(sources, c) {
+				if plan == nil || x.hub.Source(c.task) != nil || slices.Contains(sources, c) {
 					continue
 				}
 				// Under the other modes of ON QUIESCE, a pause can drop or reject rows.
@@ -132,10 +138,8 @@ func (in inspection) counting(ref ident.Ref) string {
 		}
 	}
 	reason = cmp.Or(reason, in.d.History(keyOf(ref)).Inexact)
-	for _, plan := range in.graph.Nodes {
-		if reason == "" && feed.Above[plan.Ref] {
-			reason = in.d.History(keyOf(plan.Ref)).Inexact
-		}
+	for _, above := range slices.SortedFunc(maps.Keys(feed.Above), catalog.CompareRefs) {
+		reason = cmp.Or(reason, in.d.History(keyOf(above)).Inexact)
 	}
 	return reason
 }

@@ -142,18 +142,19 @@ func (x *execution) wire(change *diff, d *registry.Domain) error {
 	previous := change.from
 	next := &topology{domain: d, shard: x.shard.Shard, wiring: wiringOf(d), graph: change.to, whole: previous.whole}
 	if next.graph != previous.graph {
-		next.whole = outline.New(next.graph, d)
+		next.whole = previous.whole.Next(next.graph, d)
 	}
 	links := next.links()
 	if err := previous.checkRetired(next.graph, links); err != nil {
 		return err
 	}
-	x.wireRelays(previous, next, links)
+	rewired := x.wireRelays(previous, next, links)
 	updates, err := x.wireComponents(change, next)
 	if err != nil {
 		return err
 	}
-	next.index()
+	replaced, changed := model.Difference(previous.components, next.components)
+	next.index(previous, replaced, changed)
 	next.internal = next.internalRelays(links)
 	if err := x.narrowRegion(previous, next); err != nil {
 		return err
@@ -161,21 +162,21 @@ func (x *execution) wire(change *diff, d *registry.Domain) error {
 
 	// The switch happens between two tasks of every lane, so no batch sees a part of the change. New
 	// consumers are attached before old ones leave, so that no buffer is ever without one.
-	stored := x.engine.storedTraffic(x.shard)
+	stored := x.engine.storedTraffic(x.shard, next.plansOf(changed)...)
 	var unconnected error
 	swap := func() {
 		x.connectTables(next)
 		x.wireLinks(previous, next, links)
-		for _, c := range next.components {
+		for _, c := range changed {
 			next.subscribe(c)
 		}
 		x.retireLinks(previous, next)
-		owned := make(map[ident.Name][]*owner.Owner)
+		owned := make(map[ident.Name][]*owner.Owner, len(next.relays))
 		for p, b := range next.owned {
 			owned[p.relay] = append(owned[p.relay], b.Owner)
 		}
 		x.streams.feed.Connect(next.graph, owned)
-		x.publish(next, stored, updates)
+		x.publish(next, topologyChange{replaced, changed, rewired}, stored, updates)
 		if x.region != nil {
 			x.region.SetInternal(next.internal)
 		}
@@ -187,11 +188,13 @@ func (x *execution) wire(change *diff, d *registry.Domain) error {
 		return err
 	}
 	kept := make(map[*owner.Owner]bool)
-	for _, b := range next.relays {
-		kept[b.Owner] = true
+	for _, p := range rewired {
+		if b := next.relays[p]; b != nil {
+			kept[b.Owner] = true
+		}
 	}
-	for _, b := range previous.relays {
-		if !kept[b.Owner] {
+	for _, p := range rewired {
+		if b := previous.relays[p]; b != nil && !kept[b.Owner] {
 			b.Close()
 		}
 	}
@@ -207,8 +210,20 @@ func (x *execution) wire(change *diff, d *registry.Domain) error {
 // wireComponents adds the subtasks of the shard to next. It returns the calls that reconfigure those
 // that continue.
 func (x *execution) wireComponents(change *diff, next *topology) (updates []func(), err error) {
-	joinsRegion := regionPlans(next.whole)
+	continues := func(plan *model.Node) bool { // with the same plan and the same buffers
+		running := change.from.byRef[plan.Ref]
+		outdated := func(c *component) bool { return c.plan != plan || c.released.Load() }
+		return staysUnsplit(change.from, next) && change.actions[plan.Ref] == keep &&
+			len(running) > 0 && !slices.ContainsFunc(running, outdated)
+	}
+	unwired := slices.DeleteFunc(slices.Clone(next.whole.Plans), continues)
+	joinsRegion := regionPlans(next.whole, unwired)
 	for _, plan := range next.whole.Plans {
+		if len(unwired) == 0 || unwired[0] != plan {
+			next.components = append(next.components, change.from.byRef[plan.Ref]...)
+			continue
+		}
+		unwired = unwired[1:]
 		a, k := change.actions[plan.Ref], x.engine.kinds[plan.Ref.Kind]
 		former := change.formerRef(plan)
 		for _, task := range outline.TasksOf(plan) {

@@ -6,12 +6,12 @@ package graphcache
 
 import (
 	"log/slog"
-	"maps"
 	"sync"
 
 	"github.com/nervix-go/nervix/host/control/planner"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/sorted"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/operator"
@@ -56,11 +56,17 @@ type cachedGraph struct {
 }
 
 // definitionTexts is everything that the graph of a domain is built from.
-type definitionTexts map[registry.Key]definitionText
+type definitionTexts = sorted.Map[registry.Key, *registry.Definition]
 
-type definitionText struct {
-	text, descriptor string
-	storageName      ident.Name
+// changedTexts lists the definitions that are added, dropped or parsed differently.
+func changedTexts(before, after definitionTexts) (keys []registry.Key) {
+	for key := range sorted.Changed(before, after) {
+		a, b := before.At(key), after.At(key)
+		if a == nil || b == nil || a.Text != b.Text || a.Descriptor != b.Descriptor || a.StorageName != b.StorageName {
+			keys = append(keys, key)
+		}
+	}
+	return keys
 }
 
 // Graph returns the validated graph of a committed domain. The newest one of each domain is cached.
@@ -71,8 +77,8 @@ func (c *Cache) Graph(d *registry.Domain) (*model.Graph, error) {
 	if ok && cached.revision == d.Model && cached.created == d.Created {
 		return cached.graph, nil
 	}
-	graph, texts := cached.planned, textsAfter(d, operator.Change{})
-	if graph == nil || !maps.Equal(texts, cached.plannedFrom) {
+	graph, texts := cached.planned, d.Definitions
+	if graph == nil || len(changedTexts(cached.plannedFrom, texts)) > 0 {
 		var err error
 		if graph, err = c.build(d.Name, texts); err != nil {
 			return nil, err
@@ -110,15 +116,13 @@ func (c *Cache) Plan(d *registry.Domain, change operator.Change) (*model.Graph, 
 
 // textsAfter returns the definitions that d has after a change.
 func textsAfter(d *registry.Domain, change operator.Change) definitionTexts {
-	texts := make(definitionTexts, d.Definitions.Len())
-	for key, def := range d.Definitions.All() {
-		texts[key] = definitionText{def.Text, def.Descriptor, def.StorageName}
-	}
+	texts := d.Definitions
 	for _, key := range change.Objects {
-		delete(texts, key)
+		texts = texts.Without(key)
 	}
 	for _, put := range change.Puts {
-		texts[put.Key] = definitionText{put.Text, put.Descriptor, put.StorageName}
+		def := &registry.Definition{Text: put.Text, Descriptor: put.Descriptor, StorageName: put.StorageName}
+		texts = texts.With(put.Key, def)
 	}
 	return texts
 }
@@ -132,21 +136,18 @@ func (c *Cache) build(domain ident.Domain, texts definitionTexts) (*model.Graph,
 		c.mu.Unlock()
 	}
 	var drops []ident.Ref
-	for key := range previous.builtFrom {
-		if _, kept := texts[key]; !kept {
-			drops = append(drops, key.In(domain))
-		}
-	}
 	var puts []ast.Definition
-	for key, text := range texts {
-		if old, known := previous.builtFrom[key]; known && old == text {
+	for _, key := range changedTexts(previous.builtFrom, texts) {
+		text := texts.At(key)
+		if text == nil {
+			drops = append(drops, key.In(domain))
 			continue
 		}
-		def, err := planner.Parse(text.text, text.descriptor)
+		def, err := planner.Parse(text.Text, text.Descriptor)
 		if err != nil {
 			return nil, fault.New(fault.DaemonDamaged, "engine.Graph", key.In(domain), "a stored definition cannot be read", err)
 		}
-		def.Head().SetNames(key.Name, text.storageName)
+		def.Head().SetNames(key.Name, text.StorageName)
 		puts = append(puts, def)
 	}
 	if previous.graph == nil {

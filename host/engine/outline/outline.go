@@ -5,9 +5,12 @@
 package outline
 
 import (
+	"maps"
 	"slices"
+	"sort"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/sorted"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
@@ -17,46 +20,123 @@ import (
 // Outline is the structure of a graph. It is immutable, and all owners of a domain derive the same one from the
 // same definitions.
 type Outline struct {
-	Graph   *model.Graph
-	Plans   []*model.Node // by kind and name
-	ByRef   map[ident.Ref]*model.Node
-	Created map[ident.Ref]ident.Revision
+	Graph *model.Graph
+	Plans []*model.Node // by kind and name
+	ByRef map[ident.Ref]*model.Node
 
 	Outputs          map[*model.Node][]ident.Name // the relays that get its rows or error records
 	Readers, Writers map[ident.Name][]*model.Node // by relay
 	UpstreamFirst    []*model.Node                // every operator follows those that feed it
-	// sourceWaits has the operators whose acknowledgements reach a source.
+	// Stages groups the operators so that each is fed only by those of earlier groups.
+	Stages [][]*model.Node
+
+	definitions sorted.Map[registry.Key, *registry.Definition]
+	// sourceWaits has the emitters whose acknowledgements reach a source, and such operators above emitters.
 	sourceWaits map[ident.Ref]bool
 }
 
-// New returns the outline of a graph. d supplies the revision that created each operator.
-func New(graph *model.Graph, d *registry.Domain) *Outline {
-	nodes, relays := len(graph.Nodes), len(graph.Relays)
-	o := &Outline{
-		Graph: graph, Plans: PlansOf(graph), ByRef: make(map[ident.Ref]*model.Node, nodes),
-		Created: make(map[ident.Ref]ident.Revision, nodes), Outputs: make(map[*model.Node][]ident.Name, nodes),
-		Readers: make(map[ident.Name][]*model.Node, relays), Writers: make(map[ident.Name][]*model.Node, relays),
+// Empty returns the outline of a graph without operators.
+func Empty() *Outline {
+	return &Outline{
+		ByRef: make(map[ident.Ref]*model.Node), Outputs: make(map[*model.Node][]ident.Name),
+		Readers: make(map[ident.Name][]*model.Node), Writers: make(map[ident.Name][]*model.Node),
 	}
-	for _, plan := range o.Plans {
-		o.ByRef[plan.Ref] = plan
-		o.Created[plan.Ref] = d.Definitions.At(registry.Key{Kind: plan.Ref.Kind, Name: plan.Ref.Name}).Created
-		for _, relay := range InputsOf(plan) {
-			o.Readers[relay] = append(o.Readers[relay], plan)
-		}
+}
+
+// Next returns the outline of another graph, with the definitions of d. The result does not depend on o,
+// but the plans that both graphs share are not indexed again.
+func (o *Outline) Next(graph *model.Graph, d *registry.Domain) *Outline {
+	next := &Outline{
+		Graph: graph, Plans: PlansOf(graph), definitions: d.Definitions,
+		ByRef: maps.Clone(o.ByRef), Outputs: maps.Clone(o.Outputs),
+		Readers: maps.Clone(o.Readers), Writers: maps.Clone(o.Writers),
+	}
+	removed, added := model.Difference(o.Plans, next.Plans)
+	for _, plan := range removed {
+		removeUser(next.Readers, InputsOf(plan), plan)
+		removeUser(next.Writers, o.Outputs[plan], plan)
+		delete(next.ByRef, plan.Ref)
+		delete(next.Outputs, plan)
+	}
+	for _, plan := range added {
 		_, written := catalog.RelaysOf(plan.Definition)
 		written = append(written, plan.LetterRelays()...)
 		slices.Sort(written)
-		o.Outputs[plan] = slices.Compact(written)
-		for _, relay := range o.Outputs[plan] {
-			o.Writers[relay] = append(o.Writers[relay], plan)
+		next.ByRef[plan.Ref] = plan
+		next.Outputs[plan] = slices.Compact(written)
+		addUser(next.Readers, InputsOf(plan), plan)
+		addUser(next.Writers, next.Outputs[plan], plan)
+	}
+	next.UpstreamFirst = next.Upstream(next.Plans)
+	next.findStages()
+	next.findSourceWaits()
+	return next
+}
+
+// addUser adds an operator to the readers or writers of some relays, in the order of PlansOf. It copies
+// the lists, which other outlines share.
+func addUser(users map[ident.Name][]*model.Node, relays []ident.Name, plan *model.Node) {
+	for _, relay := range relays {
+		list := users[relay]
+		at := sort.Search(len(list), func(i int) bool {
+			other := list[i].Ref
+			return plan.Ref.Kind != ident.KindRelay && (other.Kind == ident.KindRelay || catalog.CompareRefs(other, plan.Ref) > 0)
+		})
+		users[relay] = slices.Insert(slices.Clip(list), at, plan)
+	}
+}
+
+// removeUser undoes addUser.
+func removeUser(users map[ident.Name][]*model.Node, relays []ident.Name, plan *model.Node) {
+	for _, relay := range relays {
+		users[relay] = slices.DeleteFunc(slices.Clone(users[relay]), func(other *model.Node) bool { return other == plan })
+		if len(users[relay]) == 0 {
+			delete(users, relay)
 		}
 	}
-	o.UpstreamFirst = o.Upstream(o.Plans)
+}
 
-	// A stored outbox or a detached reader ends the path of an acknowledgement.
+// findStages sets Stages.
+func (o *Outline) findStages() {
+	firstReader := make(map[ident.Name]int, len(o.Writers)) // by relay, the stage after its last writer
+	for _, plan := range o.UpstreamFirst {
+		n := 0
+		for _, in := range plan.Inputs {
+			n = max(n, firstReader[in.Relay.Ref.Name])
+		}
+		for _, relay := range o.Outputs[plan] {
+			firstReader[relay] = max(firstReader[relay], n+1)
+		}
+		if n == len(o.Stages) {
+			o.Stages = append(o.Stages, nil)
+		}
+		o.Stages[n] = append(o.Stages[n], plan)
+	}
+}
+
+// Created returns the revision that created an operator, or 0 if there is none.
+func (o *Outline) Created(ref ident.Ref) ident.Revision {
+	if o.ByRef[ref] == nil {
+		return 0
+	}
+	return o.definitions.At(registry.Key{Kind: ref.Kind, Name: ref.Name}).Created
+}
+
+// Redefined returns the operators whose stored definitions differ in d, even if only in their revisions.
+func (o *Outline) Redefined(d *registry.Domain) (plans []*model.Node) {
+	for key := range sorted.Changed(o.definitions, d.Definitions) {
+		if plan := o.ByRef[key.In(d.Name)]; plan != nil {
+			plans = append(plans, plan)
+		}
+	}
+	return plans
+}
+
+// findSourceWaits sets sourceWaits. A stored outbox or a detached reader ends the path of an acknowledgement.
+func (o *Outline) findSourceWaits() {
 	o.sourceWaits = make(map[ident.Ref]bool)
 	waited := make(map[ident.Name]bool)
-	for _, plan := range o.UpstreamFirst {
+	for _, plan := range o.Upstream(o.Graph.OfKind(ident.KindEmitter)) {
 		detached := !plan.Attached && ast.AttachmentOf(plan.Definition) != nil
 		reached := !detached && slices.ContainsFunc(InputsOf(plan), func(relay ident.Name) bool { return waited[relay] })
 		o.sourceWaits[plan.Ref] = reached
@@ -66,7 +146,6 @@ func New(graph *model.Graph, d *registry.Domain) *Outline {
 			}
 		}
 	}
-	return o
 }
 
 // AwaitsSink reports whether a source takes the acknowledgement of an emitter to mean that the sink has the row.
@@ -102,25 +181,6 @@ func (o *Outline) SharesView(emitter ident.Ref) bool {
 	return false
 }
 
-// Stages groups the operators so that each is fed only by those of earlier groups.
-func (o *Outline) Stages() (stages [][]*model.Node) {
-	firstReader := make(map[ident.Name]int) // by relay, the stage after its last writer
-	for _, plan := range o.UpstreamFirst {
-		n := 0
-		for _, relay := range InputsOf(plan) {
-			n = max(n, firstReader[relay])
-		}
-		for _, relay := range o.Outputs[plan] {
-			firstReader[relay] = max(firstReader[relay], n+1)
-		}
-		if n == len(stages) {
-			stages = append(stages, nil)
-		}
-		stages[n] = append(stages[n], plan)
-	}
-	return stages
-}
-
 // Upstream returns the given operators and all that feed them, in topological order.
 func (o *Outline) Upstream(from []*model.Node) []*model.Node {
 	return Reachable(from, o.Writers, InputsOf)
@@ -136,7 +196,7 @@ func (o *Outline) Downstream(from []*model.Node) []*model.Node {
 func Reachable(
 	from []*model.Node, neighbours map[ident.Name][]*model.Node, relays func(*model.Node) []ident.Name,
 ) (order []*model.Node) {
-	seen, crossed := make(map[*model.Node]bool), make(map[ident.Name]bool)
+	seen, crossed := make(map[*model.Node]bool, len(from)), make(map[ident.Name]bool, len(from))
 	var visit func([]*model.Node)
 	visit = func(plans []*model.Node) {
 		for _, plan := range plans {

@@ -1,0 +1,94 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package engine
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/nervix-go/nervix/host/engine/epochstore"
+	"github.com/nervix-go/nervix/host/engine/outline"
+	"github.com/nervix-go/nervix/host/flow/epoch"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model"
+)
+
+// groupPosition is what the description of an operator takes from upstream, and from its whole group.
+type groupPosition struct {
+	level              int
+	eventual           string
+	aligned, eventTime bool
+}
+
+// operatorDescription is the part of an epoch.Group for one operator. It is immutable.
+type operatorDescription struct {
+	epoch.Operator
+	position groupPosition
+	// joins is the result of joinsGroup. Without it, Operator is incomplete.
+	joins bool
+	// layout is its entry in the layout of the domain.
+	layout []ident.Shard
+	// hashed is its contribution to the group's ID, which must be that of the previous release.
+	hashed []byte
+}
+
+// inherit takes over the descriptions of the previous grouping, which may be nil. It discards those of the
+// changed operators and of all above them, since a description lists what lies downstream.
+func (g *grouping) inherit(previous *grouping) {
+	if previous == nil || previous.domain.PositionEpoch != g.domain.PositionEpoch {
+		return
+	}
+	g.descriptions = previous.descriptions
+	removed, added := model.Difference(previous.whole.Plans, g.whole.Plans)
+	stale := slices.Concat(previous.whole.Upstream(removed), g.whole.Upstream(added), previous.whole.Redefined(g.domain))
+	for _, plan := range stale {
+		delete(g.descriptions, plan)
+	}
+}
+
+// describeOperator returns the description of an operator in a group.
+func (g *grouping) describeOperator(plan *model.Node, at groupPosition) *operatorDescription {
+	gates, mixed, layout := g.gates[plan], g.mixed[plan.Ref.Name], g.domain.ShardsOf(keyOf(plan.Ref))
+	d := g.descriptions[plan]
+	if d != nil && d.position == at && slices.Equal(d.layout, layout) &&
+		slices.Equal(d.Gates, gates) && slices.Equal(d.Mixed, mixed) {
+		return d
+	}
+
+	d = &operatorDescription{position: at, joins: joinsGroup(plan), layout: layout}
+	d.Gates, d.Mixed = gates, mixed
+	d.hashed = fmt.Appendln(nil, plan.Ref, plan.Fingerprint, g.domain.Definitions.At(keyOf(plan.Ref)).Created)
+	g.descriptions[plan] = d
+	if !d.joins {
+		return d
+	}
+
+	op := &d.Operator
+	op.Title, op.Eventual = g.title(plan), at.eventual
+	op.Role = epoch.Role{
+		Level: at.level, Feeds: make(map[ident.Name]bool), Aligned: at.aligned, EventTime: at.eventTime,
+		Ungated: at.eventual != "",
+	}
+	op.Readers = g.feedReaders(plan)
+	op.Next = make(map[ident.Name][]ident.Name)
+	for _, relay := range g.whole.Outputs[plan] {
+		if g.feeds(relay) {
+			op.Feeds[relay] = true
+			op.Next[relay] = g.next(relay)
+		}
+	}
+	if sender := plan.Routes[0].Policy.Letters; sender != nil && sender.Rereads {
+		// Otherwise all views of the table would be loading while one replays it.
+		delete(op.Next, plan.Routes[0].Policy.Relay.Ref.Name)
+	}
+	for _, task := range outline.TasksOf(plan) {
+		op.Shards = append(op.Shards, g.domain.ShardOfTask(task))
+	}
+	if plan.Ref.Kind == ident.KindResultTable {
+		op.Table = epochstore.RecordName(g.domain, plan.Ref.Name)
+	}
+	d.hashed = fmt.Appendln(d.hashed, *op)
+	slices.Sort(op.Shards)
+	op.Shards = slices.Compact(op.Shards)
+	return d
+}
