@@ -35,8 +35,9 @@ func TestUpkeepOmitsViewsWhileTheyAreIdle(t *testing.T) {
 		source := n.runViews(minScheduledComponents / 2)
 		x := n.e.execution(nodetest.Domain)
 		activeTables := func() (count int) {
-			for _, c := range x.current().components {
-				if c.ref.Kind == ident.KindResultTable && !c.idle() {
+			visited, _ := new(upkeepSchedule).next(x.current(), true)
+			for _, c := range visited {
+				if c.ref.Kind == ident.KindResultTable {
 					count++
 				}
 			}
@@ -48,6 +49,10 @@ func TestUpkeepOmitsViewsWhileTheyAreIdle(t *testing.T) {
 			require.Equal(t, activeTables(), minScheduledComponents/2)
 			pass(5 * time.Second)
 			require.Equal(t, activeTables(), 0)
+		}
+
+		if _, relays := new(upkeepSchedule).next(x.current(), true); len(relays) >= minScheduledComponents/2 {
+			t.Errorf("the upkeep visits %d relays while all views are idle", len(relays))
 		}
 
 		// Idle views still get an occasional round.

@@ -33,4 +33,12 @@ func TestSinkLag(t *testing.T) {
 		require.Equal(t, sample(10+n, sinkCounts{written: 21, waiting: uint64(n + 1)}), n)
 	}
 	require.Equal(t, len(lag.marks) <= maxLagMarks, true)
+
+	// While the sink catches up, merged marks may overstate the age of the oldest row, but never understate it.
+	const rows = 3 * maxLagMarks
+	for n := 1; n < rows; n += 7 {
+		if got := sample(10+rows, sinkCounts{written: uint64(21 + n), waiting: uint64(rows - n)}); got < rows-n {
+			t.Fatalf("the lag is %d s, but the oldest row has waited %d s", got, rows-n)
+		}
+	}
 }

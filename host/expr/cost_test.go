@@ -17,6 +17,13 @@ func TestIsCostly(t *testing.T) {
 		"1 + sql_levenshtein(input.s, input.t)": true,
 		"sql_range(0, 10, 1, true)":             false,
 		"sql_range(0, input.n, 1, true)":        true,
+		"sql_range(input.n, 10, 1, true)":       true,
+		"lpad(input.s, input.n, '0')":           true,
+		"rpad(input.s, input.n, '0')":           true,
+
+		"sql_damerau_levenshtein(input.s, input.t)":     true,
+		"sql_jaro_similarity(input.s, input.t)":         true,
+		"sql_jaro_winkler_similarity(input.s, input.t)": true,
 
 		"sql_list_filter(input.a, sql_lambda(sql_parameter(1), sql_parameter(1) > input.n))":                   false,
 		"sql_list_filter(input.a, sql_lambda(sql_parameter(1), sql_list_contains(input.b, sql_parameter(1))))": true,

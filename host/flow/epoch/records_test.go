@@ -24,6 +24,13 @@ func TestIdleTablesShareOneRecord(t *testing.T) {
 	}
 	s.stored()
 	s.wantView("totals", Record{Published: 2, Pass: 2}, 2)
+
+	// A split gives a table its own record at once, without a further epoch.
+	s.answer(Summary{OthersPassed: 1, Split: map[ident.Name]Number{"copy": 2}})
+	want = map[string]Record{"c": {Published: 2, Pass: 2, Splits: 1, LastSplit: 2}}
+	if !maps.Equal(s.last.Store, want) {
+		t.Fatalf("a split stores %v, want %v", s.last.Store, want)
+	}
 }
 
 // Two coordinators get the same summaries, and only one of them shares records.

@@ -62,6 +62,9 @@ func TestUpdateOfUnusedColumnIsNotSent(t *testing.T) {
 		"SELECT x.k FROM t x JOIN t y ON x.a = y.b":               true,
 		"SELECT k FROM t WHERE b IS NOT NULL":                     true,
 		"SELECT k, a * 2 AS may_overflow FROM t":                  true,
+		"SELECT k, -a AS may_overflow FROM t":                     true,
+		"SELECT k, abs(a) AS may_overflow FROM t":                 true,
+		"SELECT k, a::TINYINT AS may_overflow FROM t":             true,
 	} {
 		script := "CREATE TABLE t (k BIGINT PRIMARY KEY, a BIGINT, b BIGINT); CREATE VIEW v AS " + query + ";"
 		change, errs := model.Check("test", nil, nspltest.Parse[ast.Statement](t, script), model.CompileSQL(sql.Compiler()))
@@ -84,4 +87,16 @@ func TestUpdateOfUnusedColumnIsNotSent(t *testing.T) {
 			column.Release()
 		}
 	}
+}
+
+func TestReaderWithoutColumnListGetsEveryUpdate(t *testing.T) {
+	filter := newUpdateFilter(&model.ViewFeed{
+		Columns:     []types.Field{{Name: "c", Type: types.Of(types.I8)}},
+		Readers:     []model.FeedReader{{Serial: 1}, {Serial: 2}},
+		UsedColumns: map[int][]int{1: nil},
+	})
+	addresses, err := filter.recipients([]byte{0, 1}, []byte{0, 2})
+	require.NoError(t, err)
+	require.Equal(t, len(addresses), 1)
+	require.Equal(t, string(addresses[0]), string(encodeAddress(-2)))
 }

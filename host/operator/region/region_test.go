@@ -105,3 +105,21 @@ func TestNothingFollowsAFailure(t *testing.T) {
 	require.Equal(t, mayPass || m.Due(), false)
 	require.Equal(t, r.Sync(func() { t.Error("a commit follows the failure") }), true)
 }
+
+// A member that has lost its changes skips the commit, which would then store effects without their cause.
+func TestFailureAbortsTheCommitInProgress(t *testing.T) {
+	group, failure := new(manualGroup), errors.New("the changes are lost")
+	r := New(func() keyed.Group { return group }, func(error) {})
+	var outcome error
+	failing := r.Join(func() {}, func(error) {})
+	waiting := r.Join(func() {}, func(err error) { outcome = err })
+	failing.Changed(true)
+	waiting.Changed(false) // joins the next commit
+
+	r.Fail(failure)
+	failing.Skip()
+	require.Equal(t, errors.Is(outcome, failure), true)
+	if group.finish(nil) {
+		t.Error("a commit was submitted after the failure")
+	}
+}

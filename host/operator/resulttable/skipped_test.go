@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/nervix-go/nervix/host/flow/epoch"
+	"github.com/nervix-go/nervix/host/operator/versioned"
+	"github.com/nervix-go/nervix/host/storage/keyed"
 	"github.com/nervix-go/nervix/internal/soak"
 )
 
@@ -23,6 +25,7 @@ func TestReaderAfterSkippedChanges(t *testing.T) {
 
 					s.noCrashes = reader == "subscription" // it would end
 					s.feed(s.change(8))
+					s.expectNoQueuedKeys()
 					switch reader {
 					case "emitter":
 						s.addSink()
@@ -76,4 +79,20 @@ func (s *passSimulation) addSubscription() {
 		}
 	}
 	s.sinks = append(s.sinks, sink)
+}
+
+// expectNoQueuedKeys fails if an entry waits for a pass. The first byte of each has its flags.
+func (s *passSimulation) expectNoQueuedKeys() {
+	check := func(key, value []byte) bool {
+		var h versioned.History
+		if err := h.Decode(value[0], nil, nil, nil); err != nil || h.Queued() {
+			s.t.Errorf("the key %x is queued without a reader (error: %v)", key, err)
+		}
+		return true
+	}
+	s.eachPart(func(state keyed.State) {
+		for b := range state.Branches {
+			state.Scan(b, versioned.RowsTable, nil, nil, false, check)
+		}
+	})
 }

@@ -96,4 +96,13 @@ func TestKeyRangesHideNoConflict(t *testing.T) {
 			t.Errorf("key %v: epoch %d, want %d", key, got, want)
 		}
 	}
+
+	// Where ranges overlap, the last epoch of the last transaction counts.
+	for range 2 {
+		written.Written++
+		written.extendRange(maxKeyRanges+2, []byte{9, 5})
+		if got := written.forgottenAt([]byte{9, 5}); got != written.Written {
+			t.Errorf("a key in two ranges: epoch %d, want %d", got, written.Written)
+		}
+	}
 }

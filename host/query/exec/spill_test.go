@@ -26,6 +26,9 @@ func TestSpilledQueriesMatch(t *testing.T) {
 		"SELECT count(k), count(DISTINCT k), count(DISTINCT nullif(id // 2, 7)), count(DISTINCT s) + 1, " +
 			"count(DISTINCT s) FILTER (id < 0), sum(DISTINCT k) FROM large",
 		"SELECT count(*), count(a.s), count(b.s), sum(a.id * b.k) FROM " + fullJoin,
+		// In one of these two, the highest hash is on the probed side, beyond the last stored row.
+		"SELECT count(*), count(a.s), count(b.s) FROM large a FULL JOIN large b ON a.s || 'y' = b.s || 'x'",
+		"SELECT count(*), count(a.s), count(b.s) FROM large a FULL JOIN large b ON a.s || 'x' = b.s || 'y'",
 		"SELECT count(*), sum(id) FROM large a WHERE NOT EXISTS (FROM large b WHERE b.s = a.s || '0')",
 		"SELECT count(*), sum(a.id * b.k) FROM large a ASOF JOIN large b ON a.k = b.k AND a.id > b.id",
 		"SELECT sum(id * n), max(s) FROM (SELECT *, rank() OVER (PARTITION BY k ORDER BY s) AS n FROM large)",

@@ -115,12 +115,13 @@ func TestIdleMemberIsSkipped(t *testing.T) {
 	group := groupOf(1, "table")
 	shard.Configure([]*epoch.Group{group}, []*Port{port})
 	var round uint64
+	level := 1
 	expect := func(phase epoch.Phase, n epoch.Number, done, woken bool) epoch.Summary {
 		t.Helper()
 		round++
 		wakes = 0
 		views := map[ident.Name]epoch.View{"table": {Published: n - 1, Pass: n - 1}}
-		state := &epoch.State{Round: round, Epoch: n, Phase: phase, Level: 1, Views: views}
+		state := &epoch.State{Round: round, Epoch: n, Phase: phase, Level: level, Views: views}
 		shard.receive(epoch.Update{Group: group.ID, State: state})
 		s := port.group.summarize()
 		if s.Done != done || wakes > 0 != woken {
@@ -150,6 +151,15 @@ func TestIdleMemberIsSkipped(t *testing.T) {
 		t.Fatalf("Resume returned %d in an open epoch", drained)
 	}
 	expect(epoch.Drain, 4, false, true)
+
+	// The drain of another level is not that of the member.
+	unit.Report(epoch.Report{Round: round, Done: true, Idle: true})
+	level = 2
+	expect(epoch.Drain, 4, true, false)
+	if drained := unit.Resume(); drained != 0 {
+		t.Fatalf("Resume returned %d in the drain of another level", drained)
+	}
+	level = 1
 
 	// A changed group waits for all members.
 	unit.Report(epoch.Report{Round: round, Done: true, Idle: true})

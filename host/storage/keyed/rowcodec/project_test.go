@@ -61,3 +61,31 @@ func TestProject(t *testing.T) {
 		}
 	}
 }
+
+// Ten columns need a second byte of null flags.
+func TestProjectWideRows(t *testing.T) {
+	var fields []arrow.Field
+	for _, name := range "abcdefghij" {
+		fields = append(fields, arrow.Field{Name: string(name), Type: arrow.PrimitiveTypes.Int64, Nullable: true})
+	}
+	schema := arrow.NewSchema(fields, nil)
+	rows := strings.NewReader(`[{"i": 1, "j": 2}, {"a": 3, "b": 4}]`)
+	record, _, err := array.RecordFromJSON(memory.DefaultAllocator, schema, rows)
+	require.NoError(t, err)
+	var encoder Encoder
+	encoder.Reset(record.Columns())
+	first, second := encoder.AppendRow(nil, 0), encoder.AppendRow(nil, 1)
+
+	p := NewProjector(schema, []int{9})
+	p.Add(first)
+	p.Add(second)
+	got, err := p.Finish(memory.DefaultAllocator)
+	require.NoError(t, err)
+	require.Equal(t, got[0].String(), "[2 (null)]")
+
+	// No later column can notice that the last integer is cut short.
+	p.Add(first[:len(first)-1])
+	p.Add(second)
+	_, err = p.Finish(memory.DefaultAllocator)
+	require.Equal(t, errors.Is(err, ErrMalformed), true)
+}
