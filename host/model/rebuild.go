@@ -31,6 +31,8 @@ func Rebuild(previous *Graph, drops []ident.Ref, puts []ast.Definition, options 
 		changed = append(changed, definitions.Ref(def))
 		definitions = definitions.With(def)
 	}
+	reuse.touchUpstream(previous.catalog, changed)
+	reuse.touchUpstream(definitions, changed)
 	reuse.invalidate(previous, definitions, changed)
 	if reuse.graph == nil {
 		c, all := newWhole(definitions, options)
@@ -65,8 +67,8 @@ func (p *planReuse) touch(before catalog.Catalog, def ast.Definition) {
 	if def == nil || ast.IsWriteLog(def) { // no plan depends on the routes of the log
 		return
 	}
-	// Other definitions can affect a view from afar, as the client of its emitter does.
-	if !ast.IsSQL(def.DefKind()) && !ast.IsGenerated(def) || def.DefKind() == ident.KindEmitter {
+	// Nothing tracks which views the other kinds of definitions affect.
+	if kind := def.DefKind(); !ast.IsSQL(kind) && !ast.IsGenerated(def) && !affectsOnlyUpstream(kind) {
 		p.graph = nil
 	}
 	p.touched[before.Declared(before.Ref(def))] = true
@@ -75,6 +77,30 @@ func (p *planReuse) touch(before catalog.Catalog, def ast.Definition) {
 	}
 	for _, r := range def.References() {
 		p.touched[before.Declared(ident.Ref{Domain: before.Domain, Kind: r.Kind, Name: r.Name})] = true
+	}
+}
+
+func affectsOnlyUpstream(kind ident.Kind) bool {
+	return kind == ident.KindEmitter || kind == ident.KindClient || kind == ident.KindIndex
+}
+
+// touchUpstream touches the relations of the changed indexes, and all those whose rows reach a changed
+// emitter or a user of a changed client.
+func (p *planReuse) touchUpstream(definitions catalog.Catalog, changed []ident.Ref) {
+	for _, ref := range changed {
+		def := definitions.Find(ref)
+		if def == nil || !affectsOnlyUpstream(ref.Kind) {
+			continue
+		}
+		affected := definitions.IndexedBy(def)
+		for _, user := range append(slices.Collect(definitions.Referrers(ref)), ref) {
+			if user.Kind.Operator() {
+				affected = append(affected, definitions.AllUpstream(user)...)
+			}
+		}
+		for _, object := range affected {
+			p.touched[definitions.Declared(object)] = true
+		}
 	}
 }
 
