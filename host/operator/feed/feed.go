@@ -49,6 +49,9 @@ type Feed struct {
 	// Cursors, if set, is the table that has the ranges instead of tableFeed: under each serial in decimal, the
 	// end of its range, which is empty if that is open. No reader may then be retired.
 	Cursors keyed.Table
+	// RowsInValues means that Source.FeedRow does not access the state. A backfill can then leave spilled
+	// entries on disk, instead of displacing those that are in use.
+	RowsInValues bool
 
 	plan *model.ViewFeed
 	// changes have the event times that the machine gives them, and stored rows those of their columns.
@@ -333,7 +336,7 @@ func (f *Feed) moveRange(s *stateful.Step, source Source, b keyed.Branch, i int,
 	}
 
 	done = true
-	s.State.Scan(b, 0, *cursor, end, false, func(key, value []byte) bool {
+	send := func(key, value []byte) bool {
 		row := source.FeedRow(s, b, key, value)
 		weight := row.Copies
 		if !f.plan.Weighted {
@@ -353,7 +356,12 @@ func (f *Feed) moveRange(s *stateful.Step, source Source, b keyed.Branch, i int,
 		}
 		r.copies = 0
 		return true
-	})
+	}
+	if f.RowsInValues {
+		s.State.(*keyed.Tables).ReadRange(b, 0, *cursor, end, send)
+	} else {
+		s.State.Scan(b, 0, *cursor, end, false, send)
+	}
 	if done {
 		*r = keyRange{open: !retired}
 	}

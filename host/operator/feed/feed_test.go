@@ -55,6 +55,7 @@ func (s *feedSimulation) restart() {
 	s.feed = New(&s.plan, 1)
 	if s.feed != nil {
 		s.feed.Cursors = s.cursors
+		s.feed.RowsInValues = s.cursors != 0
 	}
 	s.feed.load(&s.step)
 }

@@ -43,6 +43,7 @@ func newOutput(plan *model.ResultTable) output {
 	}
 	if o.feed != nil {
 		o.feed.Cursors = backfills
+		o.feed.RowsInValues = true
 	}
 	return o
 }
