@@ -26,6 +26,9 @@ type Differ interface {
 // entry should record that it is marked, so that it is marked only once.
 func (s *Step) MarkChanged(b keyed.Branch, key []byte) {
 	q, group := s.changes, b.Group()
+	if q.marks == nil {
+		q.marks = new([keyed.Groups][]byte)
+	}
 	if len(q.marks[group]) == 0 {
 		q.markedGroups = append(q.markedGroups, group)
 	}
@@ -48,7 +51,7 @@ const warmMarks = 64
 type changeQueue struct {
 	// marks has the entries that are not in the state yet, and markedGroups lists those that are not empty.
 	// unstored counts their keys.
-	marks        [keyed.Groups][]byte
+	marks        *[keyed.Groups][]byte // nil before the first mark
 	markedGroups []uint8
 	unstored     int
 	// drained is set for the groups that are known to have no entry. Groups take turns, from next on.

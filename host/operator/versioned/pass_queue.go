@@ -66,12 +66,15 @@ type epochRecord struct {
 // markBuffer collects keys by group, to be stored under the greatest of their epochs.
 type markBuffer struct {
 	number epoch.Number
-	marks  [keyed.Groups][]byte
+	marks  *[keyed.Groups][]byte // nil before the first key
 	groups []uint8
 	keys   int
 }
 
 func (m *markBuffer) add(n epoch.Number, b keyed.Branch, key []byte) {
+	if m.marks == nil {
+		m.marks = new([keyed.Groups][]byte)
+	}
 	group := b.Group()
 	if len(m.marks[group]) == 0 {
 		m.groups = append(m.groups, group)

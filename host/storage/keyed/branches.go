@@ -223,7 +223,7 @@ func (s *Tables) Drop(b Branch) {
 	delete(s.spill.resident, b)
 	s.cache.forget(text, b)
 	for q := range s.queues {
-		if s.queues[q].heads[b.Group()].branch == b {
+		if s.queues[q].headOf(b).branch == b {
 			s.queues[q].invalidate(b.Group())
 		}
 	}

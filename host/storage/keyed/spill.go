@@ -82,7 +82,8 @@ func (s *Tables) validate(key, value []byte) bool {
 		return false
 	}
 	t := tableOf(key)
-	if tr := &s.traits[t]; !tr.defined || len(value) < tr.minValue || len(key)-prefixLen(key) < tr.minSubkey {
+	tr := &s.traits[t]
+	if !tr.defined || len(value) < int(tr.minValue) || len(key)-prefixLen(key) < int(tr.minSubkey) {
 		s.fail(errUnreadable(fmt.Sprintf("a stored entry of table %d is damaged or from a newer version", t)))
 		return false
 	}

@@ -34,8 +34,8 @@ type traits struct {
 	sorted    bool // it can be scanned in order
 	inKeySet  bool // its keys in memory are in a keySet; see sortKeys
 	expiring  bool
-	minValue  int // validates stored entries
-	minSubkey int
+	minValue  uint8 // validates stored entries
+	minSubkey uint8
 	cutoff    int64 // of the last call of Expire
 }
 
@@ -239,7 +239,7 @@ func (s *Tables) write(p *place, t Table, size int) []byte {
 		return p.value
 	}
 	tr := &s.traits[t]
-	if !tr.defined || size < tr.minValue {
+	if !tr.defined || size < int(tr.minValue) {
 		panic(fmt.Sprintf("keyed: a value of %d bytes does not fit the layout of table %d", size, t))
 	}
 	r, value := s.arena.add(tailFor(p.key, size), s.freshFlag(p), p.key, size)

@@ -13,7 +13,8 @@ const (
 // queue caches the earliest element of each key group. The elements are entries of the group's shared
 // branch, so that they are stored, spilled and moved like all others.
 type queue struct {
-	heads   [Groups]head
+	// heads is nil until an element is read, because most operators have no timers.
+	heads   *[Groups]head
 	isStale [Groups]bool
 	stale   []uint8
 	// first is the group with the earliest head, and firstAt that head's time, if known is set.
@@ -28,6 +29,14 @@ type head struct {
 	ok     bool
 }
 
+// headOf returns the cached head of a branch's group.
+func (q *queue) headOf(b Branch) head {
+	if q.heads == nil {
+		return head{}
+	}
+	return q.heads[b.Group()]
+}
+
 func (q *queue) invalidate(group uint8) {
 	if !q.isStale[group] {
 		q.isStale[group] = true
@@ -36,7 +45,7 @@ func (q *queue) invalidate(group uint8) {
 }
 
 func (q *queue) added(at int64, b Branch) {
-	if h := q.heads[b.Group()]; !h.ok || at < h.at || at == h.at && b < h.branch {
+	if h := q.headOf(b); !h.ok || at < h.at || at == h.at && b < h.branch {
 		q.invalidate(b.Group())
 	}
 }
@@ -55,7 +64,7 @@ func parseElement(key []byte) head {
 
 func (s *Tables) dequeue(q int, at int64, b Branch, subkey []byte) {
 	s.Delete(Shared(b.Group()), tableTimers+Table(q), s.queueKey(at, b, subkey))
-	if h := s.queues[q].heads[b.Group()]; h.at == at && h.branch == b {
+	if h := s.queues[q].headOf(b); h.at == at && h.branch == b {
 		s.queues[q].invalidate(b.Group())
 	}
 }
@@ -87,6 +96,12 @@ func (s *Tables) front(q int, group uint8) (h head, subkey []byte) {
 // head returns the earliest element of a queue.
 func (s *Tables) head(n int) head {
 	q := &s.queues[n]
+	if q.heads == nil { // all groups are still stale
+		if s.counts[tableTimers+Table(n)] == 0 {
+			return head{}
+		}
+		q.heads = new([Groups]head)
+	}
 	for _, g := range q.stale {
 		h, _ := s.front(n, g)
 		q.heads[g], q.isStale[g] = h, false
