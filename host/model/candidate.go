@@ -48,7 +48,7 @@ type candidate struct {
 	// scope is what build looks at, by kind and name. It holds all that its members depend on,
 	// except what Rebuild shares.
 	scope []*entry
-	// whole says that the graph covers the domain, and is handed out.
+	// whole means that the graph covers the domain, and is handed out.
 	whole bool
 	// early says that the changes are those of a Run, which is checked again when it is finished.
 	early bool

@@ -106,7 +106,8 @@ func (a *sqlAccumulator) appendResult(dst []byte, g *group, _ []byte, _ *model.A
 	a.read(g)
 	before := a.entries.scanned
 	result, err := a.accumulator.AppendResult(dst)
-	g.step.Work += int64(a.entries.scanned-before)/scannedPerWork + int64(max(len(result)-len(dst), 0))/resultBytesPerWork
+	work := int64(a.entries.scanned-before)/scannedPerWork + int64(max(len(result)-len(dst), 0))/resultBytesPerWork
+	g.step.Work += min(work, maxResultWork)
 	a.write(g)
 	return result, err
 }
@@ -127,6 +128,10 @@ const (
 	scannedPerWork     = 4
 	resultBytesPerWork = 256
 )
+
+// maxResultWork is enough for one result to make its view lag. More could forbid all commits to wait
+// for it, and so starve its readers, although its indivisible step delays them anyway.
+const maxResultWork = 20_000
 
 // subkeyOf returns the subkey of an entry. It is valid until the next call.
 func (s *entryStore) subkeyOf(key []byte) []byte {
