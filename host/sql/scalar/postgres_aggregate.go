@@ -35,7 +35,7 @@ func init() {
 		"count": {1, "", same}, "min": {1, ordered, same}, "max": {1, ordered, same},
 		"bool_and": {1, "bool", same}, "bool_or": {1, "bool", same}, "every": {1, "bool", every},
 		"bit_and": {1, integers, same}, "bit_or": {1, integers, same}, "bit_xor": {1, integers, same},
-		"sum":              {1, exact + " float8 interval", aggregation.pgSum},
+		"sum":              {1, exact + " float8 interval", aggregation.pgSignedSum},
 		"avg":              {1, exact + " float4 float8 interval", aggregation.pgAverage},
 		"var_pop":          {1, numbers, aggregation.pgVariance},
 		"var_samp":         {1, numbers, aggregation.pgVariance},
@@ -81,6 +81,17 @@ func (a aggregation) postgres() *plan.Expr {
 	}
 	a.written.Args = args
 	return f.build(a)
+}
+
+// pgSignedSum is pgSum, but -0 if all values are. PostgreSQL starts a sum with its first value, and an
+// average with 0.
+func (a aggregation) pgSignedSum() *plan.Expr {
+	sum := a.pgSum()
+	if !sum.Is(types.F64) {
+		return sum
+	}
+	allNegative := a.compute("bool_and", a.Function("signbit", a.written.Args[0]))
+	return plan.Case(allNegative, a.Operator("*", a.Function("abs", sum), plan.Integer(-1)), sum)
 }
 
 func (a aggregation) pgSum() *plan.Expr {

@@ -71,6 +71,7 @@ INSERT INTO signs VALUES (1, '0'), (2, '-0'), (3, 1), (4, NULL); INSERT INTO sig
 DELETE FROM signs WHERE id = 1; UPDATE signed_keys SET f = -f
 SELECT f::text, a[1]::text, low::text FROM sign_groups ORDER BY 1
 SELECT f::text FROM sign_values ORDER BY 1
+SELECT id, sum(f)::text, sum(-f)::text, avg(f)::text FROM signs GROUP BY id ORDER BY id
 SELECT t.f::text, v.f::text FROM signed_keys t, sign_keys v
 
 -- A sum of bigints in a query of the catalog is an exact numeric.
