@@ -379,6 +379,9 @@ func (n *Node) Close() error {
 		defer cancel()
 		errs = append(errs, f(ctx))
 	}
+	if n.stopCleanUp != nil { // this also limits the rollbacks for which the listeners wait
+		n.stopCleanUp()
+	}
 	bounded(n.endpoints.close)
 	if n.listeners != nil {
 		n.listeners.close()
@@ -398,9 +401,6 @@ func (n *Node) Close() error {
 	}
 	if n.uploads != nil {
 		bounded(n.uploads.Wait)
-	}
-	if n.stopCleanUp != nil {
-		n.stopCleanUp()
 	}
 	if n.remote != nil {
 		n.remote.Close()

@@ -23,16 +23,16 @@ func (n *Node) openSQL() {
 	n.activity = activity.NewRegistry(activity.Config{
 		Node: n.dir.Identity().Node, Network: n.network, Peers: n.upgradedPeers,
 	})
+	ctx, cancel := context.WithCancel(context.Background())
 	n.sql = session.NewService(session.Config{
 		Control: n.control, Watch: n.raft.Watch, Logger: n.options.Log, Activity: n.activity, List: n.listObjects,
 		Graph: n.engine.Graph, Store: n.engine.QueryStore(), WriteLog: n.engine, SourceFailures: n.outages.Failures,
-		DefaultDialect: n.options.DefaultDialect, SpillBytes: n.options.Environment.spillBytes(),
+		DefaultDialect: n.options.DefaultDialect, SpillBytes: n.options.Environment.spillBytes(), Running: ctx,
 		Executor: &exec.Executor{
 			MemoryLimit: n.options.QueryMemory, Budget: n.engine.Budget(), LoadHashMaps: n.loadHashMaps,
 		},
 	})
 	var cleaner sync.WaitGroup
-	ctx, cancel := context.WithCancel(context.Background())
 	cleaner.Go(func() { osclock.Every(ctx, session.CleanUpInterval, func() { n.sql.CleanUp(ctx) }) })
 	n.stopCleanUp = func() {
 		cancel()

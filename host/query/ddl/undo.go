@@ -36,12 +36,16 @@ type Object struct {
 	IsNew, IsDropped bool
 	// Stays excludes the object from Undo.Statements. The caller may set it.
 	Stays bool
+	// ChangedByOthers is set by the caller if another session has replaced the object since.
+	ChangedByOthers bool
 	// AddedColumns must be removed by the caller, because that copies the table.
 	AddedColumns []ast.SQLName
 
 	// current is Definition, or the view that has replaced it.
 	current ast.Definition
 	readers []*Object
+	// names has all that it has had.
+	names []ident.Name
 }
 
 func (o *Object) String() string { return o.Definition.DefKind().String() + " " + string(o.Name) }
@@ -88,14 +92,43 @@ func (u *Undo) Add(stmt ast.Statement) {
 	}
 }
 
-// Statements returns the reversing statements, which must be committed together.
-func (u *Undo) Statements() (texts []string) {
+// Statements returns the reversing statements of some objects, which must be committed together.
+func (u *Undo) Statements(objects []*Object) (texts []string) {
 	for _, step := range slices.Backward(u.steps) {
-		if o := step.object; !o.Stays && !(o.IsNew && o.IsDropped) {
+		if o := step.object; !o.Stays && !(o.IsNew && o.IsDropped) && slices.Contains(objects, o) {
 			texts = append(texts, step.text)
 		}
 	}
 	return texts
+}
+
+// Groups partitions Objects, so that those which have had the same name are reversed together.
+func (u *Undo) Groups() (groups [][]*Object) {
+	for _, o := range u.Objects {
+		sharesName := func(other *Object) bool {
+			return slices.ContainsFunc(other.names, func(name ident.Name) bool { return slices.Contains(o.names, name) })
+		}
+		var merged []*Object
+		var others [][]*Object
+		for _, group := range groups {
+			if slices.ContainsFunc(group, sharesName) {
+				merged = append(merged, group...)
+			} else {
+				others = append(others, group)
+			}
+		}
+		groups = append(others, append(merged, o))
+	}
+	return groups
+}
+
+// NeedsAny reports whether a group restores a view or index over one of some objects outside it.
+// Until that is restored, its name may belong to another relation.
+func NeedsAny(group, objects []*Object) bool {
+	isRestored := func(reader *Object) bool { return slices.Contains(group, reader) && !reader.IsNew }
+	return slices.ContainsFunc(objects, func(o *Object) bool {
+		return !o.IsNew && !slices.Contains(group, o) && slices.ContainsFunc(o.readers, isRestored)
+	})
 }
 
 // Keep makes an object stay, together with the new objects that it needs in a catalog.
@@ -130,7 +163,7 @@ func (u *Undo) find(kind ident.Kind, name ident.Name) *Object {
 	if def == nil {
 		return nil
 	}
-	o := &Object{Definition: def, current: def, Name: key.Name, IsNew: IsStaged(key.Name)}
+	o := &Object{Definition: def, current: def, Name: key.Name, IsNew: IsStaged(key.Name), names: []ident.Name{key.Name}}
 	u.named[key] = o
 	if !ast.IsSQL(kind) {
 		return o
@@ -159,6 +192,7 @@ func (u *Undo) record(o *Object, reversal string) {
 // assign names an object. The successor of a lost object stays, because readers may need it.
 func (u *Undo) assign(o *Object, name ident.Name) {
 	o.Name = ast.NameIn(u.catalog.Domain, name)
+	o.names = append(o.names, o.Name)
 	key := ast.Reference{Kind: o.Definition.DefKind(), Name: o.Name}
 	if former := u.named[key]; former != nil && former.Stays {
 		o.Stays = true

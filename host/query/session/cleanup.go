@@ -47,16 +47,39 @@ func sessionObjects(d *registry.Domain) (keys []registry.Key) {
 	return keys
 }
 
+// untilShutdown returns the context for changes that must finish even if their client is gone. They may
+// wait behind others, so it ends only cleanUpTimeout after the node has begun to stop.
+func (v *Service) untilShutdown() (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(context.Background())
+	done := make(chan struct{})
+	stop := context.AfterFunc(v.config.Running, func() {
+		defer close(done)
+		_ = osclock.Wait(ctx, cleanUpTimeout) // it fails if the changes finish first
+		cancel()
+	})
+	return ctx, func() {
+		cancel()
+		if !stop() {
+			<-done
+		}
+	}
+}
+
 // dropOwned drops the session's objects whose names have a prefix. Its transaction must have ended.
 func (s *session) dropOwned(prefix string) {
 	if !s.ownsObjects {
 		return
 	}
-	ctx, cancel := osclock.WithTimeout(context.Background(), revertTimeout)
-	defer cancel()
 	owned := slices.DeleteFunc(sessionObjects(s.config.Control.State().Domains[s.domain]), func(key registry.Key) bool {
 		return !strings.HasPrefix(string(key.Name), prefix) || ast.SessionOf(key.Name) != s.ownerTag
 	})
+	ctx, cancel := osclock.WithTimeout(context.Background(), revertTimeout)
+	defer cancel()
+	if slices.ContainsFunc(owned, func(key registry.Key) bool { return isRetained(key.Name) }) {
+		// Only this node knows whether their DROP was committed, so they cannot be left to CleanUp.
+		ctx, cancel = s.untilShutdown()
+		defer cancel()
+	}
 	if err := s.newInternalSession(s.options.User, s.domain).dropLeftovers(ctx, owned); err != nil {
 		for _, key := range owned {
 			if ddl.IsStaged(key.Name) && !isRetained(key.Name) {

@@ -315,6 +315,7 @@ func (s *session) commitDefinitionsEarly(ctx context.Context) error {
 		}
 		return err
 	}
+	t.noteChangesByOthers(d)
 	s.recordEarlyCommit(commit, written)
 	if t.explicit {
 		s.notice("", committedEarly)

@@ -110,3 +110,15 @@ func TestHolderThatOnlyTheQuorumKnowsKeepsItsFence(t *testing.T) {
 		require.Equal(t, fault.CodeOf(failure.Diagnostics), fault.WriteConflict)
 	})
 }
+
+func TestReversalHasATimeLimitOnlyAtShutdown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		running, stop := context.WithCancel(t.Context())
+		ctx, cancel := NewService(Config{Running: running}).untilShutdown()
+		defer cancel()
+		require.Equal(t, osclock.Wait(ctx, busyWait), nil)
+		stop()
+		require.Equal(t, osclock.Wait(ctx, cleanUpTimeout/2), nil)
+		<-ctx.Done()
+	})
+}

@@ -301,9 +301,7 @@ func (s *session) controlInWriter(ctx context.Context, r Request) (out control.O
 		}
 		return control.Outcome{Text: "transaction committed"}, nil
 	case *ast.Revert:
-		if err := s.rollback(); err != nil {
-			return out, err
-		}
+		s.rollback()
 		return control.Outcome{Text: "transaction reverted"}, nil
 	case *ast.Begin, *ast.Use:
 		return out, query.NewError(fault.TransactionActive, "a transaction is already open", "COMMIT or REVERT it first")

@@ -56,6 +56,8 @@ type Config struct {
 	Store    query.Store
 	WriteLog write.Log
 	Logger   *slog.Logger
+	// Running ends when the node begins to stop.
+	Running context.Context
 	// SpillBytes, if not zero, replaces write.DefaultSpillBytes.
 	SpillBytes int
 	// DefaultDialect applies while no domain is selected. It may be empty.
@@ -210,7 +212,7 @@ func (s *session) Sync(ctx context.Context) error {
 	case s.txn.explicit:
 		return nil
 	case s.txn.failed:
-		s.rollbackAfterError()
+		s.rollback()
 		return nil
 	}
 	limit := timeLimit(s.settings.timeout)
@@ -221,8 +223,8 @@ func (s *session) Sync(ctx context.Context) error {
 
 // Close implements query.Session.
 func (s *session) Close() {
-	s.options.SettingChanged = nil
-	_ = s.rollback() // it logs the error
+	s.options.SettingChanged, s.options.Notice = nil, nil
+	s.rollback()
 	s.closeCursors(0)
 	s.dropOwned(ast.TemporaryPrefix)
 }

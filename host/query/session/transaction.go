@@ -147,7 +147,8 @@ func (s *session) end(ctx context.Context, c *command) (tag string, err error) {
 	if c.verb == verbCommit && !s.txn.failed {
 		tag, err = "COMMIT", s.commit(ctx)
 	} else {
-		tag, err = "ROLLBACK", s.rollback()
+		tag = "ROLLBACK"
+		s.rollback()
 	}
 	if c.chain && err == nil {
 		s.txn.explicit = true
@@ -162,7 +163,7 @@ func (s *session) commit(ctx context.Context) error {
 		if code := codeOf(err); code == fault.WriteUncertain || code == fault.ControlUncertain {
 			s.txn.early = nil // what may have been committed needs them
 		}
-		s.rollbackAfterError()
+		s.rollback()
 		return err
 	}
 	s.finalizeEarlyCommits()
@@ -216,23 +217,18 @@ func (s *session) commitFencedWrites(ctx context.Context) error {
 	return s.commitWrites(ctx, &t.writes, fence)
 }
 
-// rollback ends the transaction. An error means that some of its definitions stay in effect.
-func (s *session) rollback() error {
+// rollback ends the transaction. If some of its definitions stay in effect, that is only a warning,
+// because drivers roll back in their error handlers and do not expect that to fail.
+func (s *session) rollback() {
 	s.revertDefinitions()
 	s.useSettings(s.txn.settings)
 	s.closeCursors(s.txn.declared)
 	s.txn.writes.Discard()
 	s.txn.writes = write.Transaction{}
-	err := s.undoEarlyCommits(0)
-	s.startNext()
-	return err
-}
-
-// rollbackAfterError is rollback for a client that already gets an error.
-func (s *session) rollbackAfterError() {
-	if err := s.rollback(); err != nil {
+	if err := s.undoEarlyCommits(0); err != nil {
 		s.notice(codeOf(err), query.Diagnose(err)[0].Message)
 	}
+	s.startNext()
 }
 
 // startNext replaces a transaction that has ended.
@@ -329,7 +325,10 @@ func (s *session) restoreDefinitions(ctx context.Context, p *savepoint) error {
 	}
 	s.revertDefinitions()
 	if err := s.undoEarlyCommits(p.early); err != nil {
-		return err
+		if len(p.requeued) > 0 { // some of them may still be in effect, and must not run twice
+			return err
+		}
+		s.notice(codeOf(err), query.Diagnose(err)[0].Message)
 	}
 
 	// The first reversed commit may have had statements from before this savepoint, and before older ones.

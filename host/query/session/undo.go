@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model/catalog"
@@ -22,7 +21,7 @@ import (
 
 // A rollback reverses the definitions that were committed early, with a transaction of its own. To allow
 // that, an early commit retains a dropped table under a hidden name. The reversal never deletes rows that
-// others have committed meanwhile. Whatever it leaves in place is reported as an error.
+// others have committed meanwhile. Whatever it leaves in place is reported to the client.
 
 // retainedPrefix starts the last part of the hidden name of a dropped table.
 const retainedPrefix = "pg_dropped_"
@@ -35,6 +34,22 @@ func isRetained(name ident.Name) bool {
 type earlyCommit struct {
 	before     catalog.Catalog
 	statements []string
+	// changedByOthers has the objects that other sessions have replaced before the next early commit.
+	changedByOthers []registry.Key
+}
+
+// noteChangesByOthers adds the changes up to d, which may be nil, to the last early commit.
+func (t *transaction) noteChangesByOthers(d *registry.Domain) {
+	if len(t.early) == 0 || t.afterEarly == nil || d == nil {
+		return
+	}
+	last := &t.early[len(t.early)-1]
+	for key, def := range t.afterEarly.Definitions.All() {
+		isSameObject := creationOf(d, key.Kind, key.Name) == def.Created // also after CREATE OR REPLACE
+		if !isSameObject || key.Kind == ident.KindView && d.Definitions.At(key).Text != def.Text {
+			last.changedByOthers = append(last.changedByOthers, key)
+		}
+	}
 }
 
 // retainDropped replaces each queued DROP of a writable table with a rename, where that is valid.
@@ -125,20 +140,33 @@ func (s *session) undoEarlyCommits(kept int) error {
 	if len(t.early) <= kept {
 		return nil
 	}
+	t.noteChangesByOthers(s.config.Control.State().Domains[s.domain])
 	var undo ddl.Undo
 	for _, commit := range t.early[kept:] {
 		undo.Begin(commit.before)
 		for _, stmt := range parseQueued(commit.statements) {
 			undo.Add(stmt)
 		}
+		for _, o := range undo.Objects {
+			key := registry.Key{Kind: o.Definition.DefKind(), Name: o.Name}
+			if !o.IsDropped && slices.Contains(commit.changedByOthers, key) {
+				o.ChangedByOthers = true
+			}
+		}
+		if kept > 0 { // a later rollback must still know of them
+			t.early[kept-1].changedByOthers = append(t.early[kept-1].changedByOthers, commit.changedByOthers...)
+		}
 	}
 	t.early = t.early[:kept]
 	t.releaseOutdatedSnapshot()
 
-	// The client may be gone, so the reversal has its own time limit.
-	ctx, cancel := osclock.WithTimeout(context.Background(), cleanUpTimeout)
+	ctx, cancel := s.untilShutdown()
 	defer cancel()
-	if err := s.reverseDefinitions(ctx, &undo); err != nil {
+	err := s.reverseDefinitions(ctx, &undo, undo.Objects)
+	if err != nil && !isOutage(ctx, err) {
+		err = s.reverseGroups(ctx, &undo)
+	}
+	if err != nil {
 		undo.Lost = append(undo.Lost, "its definitions ("+query.Diagnose(err)[0].Message+")")
 	} else {
 		s.reverseColumns(ctx, &undo)
@@ -153,8 +181,52 @@ func (s *session) undoEarlyCommits(kept int) error {
 		"a later statement needed these changes to be in effect; check SHOW TABLES, and reverse them yourself")
 }
 
-// reverseDefinitions commits the statements of undo, and adds the objects that must stay to undo.Lost.
-func (s *session) reverseDefinitions(ctx context.Context, undo *ddl.Undo) error {
+// isOutage reports whether a reversal has failed for a reason that does not depend on its statements.
+func isOutage(ctx context.Context, err error) bool {
+	codes := []fault.Code{fault.ControlUncertain, fault.ControlUnavailable, fault.DomainBusy}
+	return ctx.Err() != nil || slices.Contains(codes, codeOf(err))
+}
+
+// reverseGroups reverses what it can in separate commits, and adds the rest to undo.Lost.
+func (s *session) reverseGroups(ctx context.Context, undo *ddl.Undo) error {
+	pending := undo.Groups()
+	for {
+		// One group may depend on another, so the failed ones are repeated while any succeeds.
+		var failed [][]*ddl.Object
+		var lost []string
+		for i, group := range pending {
+			reason := "its input was not restored"
+			if !ddl.NeedsAny(group, slices.Concat(slices.Concat(failed, pending[i:])...)) {
+				err := s.reverseDefinitions(ctx, undo, group)
+				if err == nil {
+					continue
+				}
+				if isOutage(ctx, err) {
+					return err
+				}
+				reason = query.Diagnose(err)[0].Message
+			}
+			for _, o := range group {
+				if isRetained(o.Name) {
+					reason += "; the dropped table is kept as " + string(recoveredName(o.Name))
+				}
+			}
+			failed = append(failed, group)
+			lost = append(lost, "the change of "+ast.LastPart(string(group[0].Definition.DefName()))+" ("+reason+")")
+		}
+		if len(failed) == len(pending) {
+			for _, o := range slices.Concat(failed...) {
+				o.Stays = true
+			}
+			undo.Lost = append(undo.Lost, lost...)
+			return nil
+		}
+		pending = failed
+	}
+}
+
+// reverseDefinitions reverses some objects in one commit, and adds those that must stay to undo.Lost.
+func (s *session) reverseDefinitions(ctx context.Context, undo *ddl.Undo, objects []*ddl.Object) error {
 	internal := s.newInternalSession(s.options.User, s.domain)
 	internal.ownerTag, internal.txn.explicit = s.ownerTag, true
 	defer internal.Close()
@@ -164,11 +236,11 @@ func (s *session) reverseDefinitions(ctx context.Context, undo *ddl.Undo) error 
 	}
 
 	// An object stays if its reversal could lose the work of others.
-	for _, o := range undo.Objects {
+	for _, o := range objects {
 		kind, reason := o.Definition.DefKind(), ""
 		switch {
 		case o.IsDropped, o.Stays:
-		case creationOf(at.domain, kind, o.Name) != creationOf(s.txn.afterEarly, kind, o.Name):
+		case o.ChangedByOthers, creationOf(at.domain, kind, o.Name) != creationOf(s.txn.afterEarly, kind, o.Name):
 			reason = "another session has changed"
 		case !o.IsNew:
 		case consumesRows(o.Definition):
@@ -186,12 +258,15 @@ func (s *session) reverseDefinitions(ctx context.Context, undo *ddl.Undo) error 
 				reason = "another session has written to"
 			}
 		}
+		if reason != "" && isRetained(o.Name) {
+			reason += "; it is kept as " + string(recoveredName(o.Name))
+		}
 		if reason != "" {
 			undo.Keep(o, at.graph.Catalog())
 			undo.Lost = append(undo.Lost, o.String()+" (which "+reason+")")
 		}
 	}
-	if err := internal.requeue(ctx, undo.Statements()); err != nil {
+	if err := internal.requeue(ctx, undo.Statements(objects)); err != nil {
 		return err
 	}
 	return internal.commit(ctx)
