@@ -158,6 +158,9 @@ func (s *session) undoEarlyCommits(kept int) error {
 		}
 	}
 	t.early = t.early[:kept]
+	for _, o := range undo.Objects { // even if it cannot get its name back, a later COMMIT must not delete it
+		t.retained = slices.DeleteFunc(t.retained, func(name ident.Name) bool { return name == o.Name })
+	}
 	t.releaseOutdatedSnapshot()
 
 	ctx, cancel := s.untilShutdown()
