@@ -87,7 +87,7 @@ func (a aggregation) postgres() *plan.Expr {
 // average with 0.
 func (a aggregation) pgSignedSum() *plan.Expr {
 	sum := a.pgSum()
-	if !sum.Is(types.F64) {
+	if !sum.Is(types.F64) || a.written.Args[0].IsVolatile() { // a second aggregate would see other values
 		return sum
 	}
 	allNegative := a.compute("bool_and", a.Function("signbit", a.written.Args[0]))
@@ -114,6 +114,9 @@ func (a aggregation) pgDivisor(less int64) *plan.Expr {
 }
 
 func (a aggregation) pgAverage() *plan.Expr {
+	if x := a.written.Args[0]; x.IsVolatile() && x.Type.Optional { // the count would see other nulls than the sum
+		a.RejectInPostgres("the average of random values that may be null", "select them in a subquery")
+	}
 	sum := a.pgSum()
 	if sum.Is(types.F64) || sum.Is(types.Interval) {
 		return a.Operator("/", sum, a.pgDivisor(0))
