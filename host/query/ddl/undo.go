@@ -3,6 +3,7 @@
 package ddl
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
@@ -72,6 +73,10 @@ func (u *Undo) Begin(before catalog.Catalog) {
 	if u.named == nil {
 		u.named = map[ast.Reference]*Object{}
 	}
+	// Another session may have taken a name that an earlier commit has freed.
+	maps.DeleteFunc(u.named, func(key ast.Reference, o *Object) bool {
+		return !o.exists() && before.Find(ident.Ref{Domain: before.Domain, Kind: key.Kind, Name: key.Name}) != nil
+	})
 }
 
 // Add follows the next statement of the commit.

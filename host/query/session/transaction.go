@@ -77,7 +77,7 @@ type transaction struct {
 	// early has the commits that a rollback must reverse, and afterEarly is the domain after the last one.
 	early      []earlyCommit
 	afterEarly *registry.Domain
-	// retained has the hidden names for the tables that those have dropped.
+	// retained becomes earlyCommit.retained of the commit in progress.
 	retained []ident.Name
 	// hasQueried is set once a query has read stored rows. outdatedReads is the graph of a snapshot that was
 	// released after that. A write to one of its tables could overwrite a change that the client has not seen.

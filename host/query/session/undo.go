@@ -34,6 +34,8 @@ func isRetained(name ident.Name) bool {
 type earlyCommit struct {
 	before     catalog.Catalog
 	statements []string
+	// retained has the hidden names of the dropped tables. Only a commit that was never reversed deletes them.
+	retained []ident.Name
 	// changedByOthers has the objects that other sessions have replaced before the next early commit.
 	changedByOthers []registry.Key
 }
@@ -55,6 +57,7 @@ func (t *transaction) noteChangesByOthers(d *registry.Domain) {
 // retainDropped replaces each queued DROP of a writable table with a rename, where that is valid.
 func (s *session) retainDropped(ctx context.Context, before catalog.Catalog) error {
 	written := s.txn.queued
+	s.txn.retained = nil
 	hide := func(name ident.Name) ident.Name {
 		hidden := s.newStagedName(retainedPrefix + ast.LastPart(string(name)))
 		s.txn.retained = append(s.txn.retained, hidden)
@@ -63,7 +66,6 @@ func (s *session) retainDropped(ctx context.Context, before catalog.Catalog) err
 	var undo ddl.Undo
 	undo.Begin(before)
 	var rewritten []string
-	retained := len(s.txn.retained)
 	for i, stmt := range parseQueued(written) {
 		drop, ok := stmt.(*ast.Drop)
 		if !ok || drop.Kind != ident.KindTable {
@@ -85,7 +87,7 @@ func (s *session) retainDropped(ctx context.Context, before catalog.Catalog) err
 	// A DROP that is invalid as written must still fail, and one that has no valid replacement must succeed.
 	rebindings, ok := undo.Rebindings()
 	rewritten = append(rewritten, rebindings...)
-	if !ok || len(s.txn.retained) == retained || s.checkDefinitions(ctx) != nil {
+	if !ok || len(s.txn.retained) == 0 || s.checkDefinitions(ctx) != nil {
 		return nil
 	}
 	if s.requeue(ctx, rewritten) == nil && s.checkDefinitions(ctx) == nil {
@@ -108,6 +110,7 @@ func (s *session) recordEarlyCommit(commit earlyCommit, written []string) {
 		}
 		p.queued = 0
 	}
+	commit.retained, t.retained = t.retained, nil
 	t.early = append(t.early, commit)
 	t.afterEarly = s.config.Control.State().Domains[s.domain]
 }
@@ -115,9 +118,11 @@ func (s *session) recordEarlyCommit(commit earlyCommit, written []string) {
 // finalizeEarlyCommits makes the early commits permanent, and releases the tables that they dropped.
 func (s *session) finalizeEarlyCommits() {
 	d := s.config.Control.State().Domains[s.domain]
-	for _, name := range s.txn.retained {
-		if creationOf(d, ident.KindTable, name) != 0 {
-			s.abandoned.Store(name, true)
+	for _, commit := range s.txn.early {
+		for _, name := range commit.retained {
+			if creationOf(d, ident.KindTable, name) != 0 {
+				s.abandoned.Store(name, true)
+			}
 		}
 	}
 	s.txn.early, s.txn.retained = nil, nil
@@ -158,9 +163,6 @@ func (s *session) undoEarlyCommits(kept int) error {
 		}
 	}
 	t.early = t.early[:kept]
-	for _, o := range undo.Objects { // even if it cannot get its name back, a later COMMIT must not delete it
-		t.retained = slices.DeleteFunc(t.retained, func(name ident.Name) bool { return name == o.Name })
-	}
 	t.releaseOutdatedSnapshot()
 
 	ctx, cancel := s.untilShutdown()
@@ -173,6 +175,12 @@ func (s *session) undoEarlyCommits(kept int) error {
 		undo.Lost = append(undo.Lost, "its definitions ("+query.Diagnose(err)[0].Message+")")
 	} else {
 		s.reverseColumns(ctx, &undo)
+	}
+	for _, o := range undo.Objects {
+		if kept > 0 && o.Stays && !o.IsNew { // its earlier name may belong to another object now
+			key := registry.Key{Kind: o.Definition.DefKind(), Name: o.Definition.DefName()}
+			t.early[kept-1].changedByOthers = append(t.early[kept-1].changedByOthers, key)
+		}
 	}
 	t.afterEarly = s.config.Control.State().Domains[s.domain]
 	if len(undo.Lost) == 0 {
