@@ -69,6 +69,9 @@ func (a aggregation) postgres() *plan.Expr {
 	case len(args) != f.arguments:
 		a.rejectPostgresCall(name, args)
 	}
+	if filter := a.written.Filter; filter != nil && filter.IsVolatile() { // each part would select other rows
+		a.RejectInPostgres("a random FILTER", "select its condition in a subquery")
+	}
 	args[0] = a.PostgresUnify(args[0])[0]
 	if f.accepts != "" && !slices.Contains(strings.Fields(f.accepts), string(pgTypeOf(args[0].Type))) {
 		a.rejectPostgresCall(name, args)

@@ -74,6 +74,8 @@ SELECT f::text FROM sign_values ORDER BY 1
 SELECT id, sum(f)::text, sum(-f)::text, avg(f)::text FROM signs GROUP BY id ORDER BY id
 SELECT count(*) < 2400 FROM (SELECT sum(random() - 0.5) s FROM generate_series(1, 4000) i GROUP BY i) a WHERE s < 0
 SELECT avg(random() * 2) < 2, avg((random() * 9)::int) < 10 FROM signs
+!SELECT avg(10) FILTER (WHERE random() < 0.5) FROM signs
+!SELECT avg(f * random()) FROM signs
 SELECT t.f::text, v.f::text FROM signed_keys t, sign_keys v
 
 -- A sum of bigints in a query of the catalog is an exact numeric.
