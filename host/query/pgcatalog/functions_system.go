@@ -5,6 +5,7 @@ package pgcatalog
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -148,10 +149,10 @@ func addObjectFunctions(t functionTable) {
 
 func prettySize(bytes int64) string {
 	size, units := float64(bytes), []string{"bytes", "kB", "MB", "GB", "TB", "PB"}
-	for max(size, -size) >= 10*1024 && len(units) > 1 {
+	for math.Round(math.Abs(size)) >= 10*1024 && len(units) > 1 {
 		size, units = size/1024, units[1:]
 	}
-	return fmt.Sprintf("%.0f %s", size, units[0])
+	return fmt.Sprintf("%.0f %s", math.Round(size), units[0])
 }
 
 // TypeName returns the SQL for a type of package pgtypes. modifier is -1 for none.

@@ -21,7 +21,7 @@ const (
 	// Interpreter is for a query of definitions or settings. Prepare compiles it.
 	Interpreter
 	// ExecutorFirst is for a query of status relations, which often computes with times. Only if the
-	// executor rejects it should Prepare be tried, which has functions such as pg_size_pretty.
+	// executor rejects it should Prepare be tried, which has functions such as pg_get_userbyid.
 	ExecutorFirst
 )
 

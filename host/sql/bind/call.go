@@ -14,6 +14,9 @@ import (
 	"github.com/nervix-go/nervix/host/sql/scalar"
 )
 
+// wallClockFunctions are PostgreSQL's functions whose time advances within a transaction.
+var wallClockFunctions = []string{"clock_timestamp", "statement_timestamp"}
+
 // call binds a call of any kind of function.
 func (c *clause) call(e *ast.SQLExpr) *plan.Expr {
 	e = c.withoutSchema(e)
@@ -27,6 +30,10 @@ func (c *clause) call(e *ast.SQLExpr) *plan.Expr {
 		prefixed := *e
 		prefixed.Text = ast.UDFPrefix + e.Text
 		e = &prefixed
+	case c.isMonitoringCall(e):
+		return c.monitoringCall(e)
+	case e.IsCall(wallClockFunctions...):
+		c.Fail(fault.SQLUnsupported, e.Text+" is not supported", "use now(), which is the start of the transaction")
 	case c.isSignal(e):
 		return c.signalTarget(e)
 	case len(e.Args) == 0 && c.sessionValue(e.Text) != nil:

@@ -180,6 +180,7 @@ func (c *clause) postgresCall(e *ast.SQLExpr) *plan.Expr {
 	name := postgresFunctionName(e)
 	switch {
 	case e.Over != nil, c.callsUserFunction(e), c.isSignal(e), len(e.Args) == 0 && c.sessionValue(name) != nil,
+		c.isMonitoringCall(e), e.IsCall(wallClockFunctions...),
 		scalar.IsWindowFunction(name), e.IsCall("unnest"), strings.HasPrefix(name, ast.UDFPrefix):
 		return nil
 	case e.IsCall("grouping"):

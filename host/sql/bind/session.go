@@ -53,6 +53,24 @@ func (b *Binder) currentSetting(args []*ast.SQLExpr) *plan.Expr {
 	return plan.Null(plan.TypeOf(types.String))
 }
 
+// isMonitoringCall reports whether monitoringCall binds e. Only the queries of a client have these functions.
+func (b *Binder) isMonitoringCall(e *ast.SQLExpr) bool {
+	hasClient := b.env.AdHoc != nil && b.env.AdHoc.Session != nil
+	isPlain := len(e.Args) == 1 && !e.Distinct && e.Filter == nil && e.OrderBy == nil
+	return hasClient && isPlain && e.IsCall("pg_size_pretty", "pg_blocking_pids")
+}
+
+func (c *clause) monitoringCall(e *ast.SQLExpr) *plan.Expr {
+	argument := c.expression(e.Args[0])
+	if e.IsCall("pg_size_pretty") {
+		return c.PrettySize(argument)
+	}
+	// Transactions detect conflicts instead of waiting for locks, so no session blocks another.
+	processID := c.Coerce(argument, types.Of(types.I64))
+	none := c.Cast(c.Function("list_value"), plan.ListOf(plan.TypeOf(types.I32).OrNull()))
+	return plan.OnlyIf(plan.IsNotNull(processID), none)
+}
+
 func (b *Binder) isSignal(e *ast.SQLExpr) bool {
 	return e.IsCall(string(sqlapi.CancelBackend), string(sqlapi.TerminateBackend)) && !b.callsUserFunction(e)
 }

@@ -63,8 +63,7 @@ func isCalendarClock(x *plan.Expr) bool {
 		_, unit := truncation(part)
 		return (unit != sqltime.NoPart || isDateDiff(part)) && part.ReadsClock()
 	}
-	isRandom := func(part *plan.Expr) bool { return part.Volatile && part.Op != plan.OpNow }
-	return x.IsVolatile() && x.Contains(truncates) && !x.Contains(isRandom)
+	return x.IsVolatile() && x.Contains(truncates) && !isRandom(x)
 }
 
 func isDateDiff(x *plan.Expr) bool {

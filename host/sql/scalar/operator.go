@@ -119,6 +119,11 @@ func (b *Builder) withOperand(x *plan.Expr, body func(x *plan.Expr) *plan.Expr) 
 	return body(x)
 }
 
+// isRandom reports whether x is volatile for another reason than now().
+func isRandom(x *plan.Expr) bool {
+	return x.Contains(func(part *plan.Expr) bool { return part.Volatile && part.Op != plan.OpNow })
+}
+
 // isClock reports whether x is now() plus a constant, which has one value for each row however often it is read.
 func isClock(x *plan.Expr) bool {
 	base, _ := x.Unshift()

@@ -76,8 +76,22 @@ SELECT count(*) < 2400 FROM (SELECT sum(random() - 0.5) s FROM generate_series(1
 SELECT avg(random() * 2) < 2, avg((random() * 9)::int) < 10 FROM signs
 !SELECT avg(10) FILTER (WHERE random() < 0.5) FROM signs
 !SELECT avg(f * random()) FROM signs
+!SELECT avg(DISTINCT (random() * 9)::int) FROM signs
+!SELECT percentile_disc(0.9) WITHIN GROUP (ORDER BY f * random()) FROM signs
+CREATE TABLE visits (ts timestamptz, n int)
+INSERT INTO visits VALUES (now(), 4), ('2001-01-01', 2)
+CREATE VIEW recent_sum AS SELECT sum(n) FILTER (WHERE ts > now() - interval '1 hour') AS n FROM visits
+CREATE VIEW recent_mean AS SELECT (avg(n) FILTER (WHERE ts > now() - interval '1 hour'))::int AS n FROM visits
+SELECT * FROM recent_sum, recent_mean
 SELECT t.f::text, v.f::text FROM signed_keys t, sign_keys v
 
 -- A sum of bigints in a query of the catalog is an exact numeric.
 SELECT format_type(23, NULL), sum(n)::text, sum(n) || ' B', (sum(n) % 2)::text FROM (VALUES (9007199254740993), (2)) v(n)
 SELECT format_type(23, NULL), json_build_object('n', sum(n::int8)), (sum(n::int8) / 2)::float8 FROM (VALUES (3)) v(n)
+
+-- The functions of monitoring queries work beside the rows of users.
+CREATE TABLE sizes (n bigint)
+INSERT INTO sizes VALUES (0), (10239), (10240), (10752), (-10752), (10485247), (10485248), (9000000000000000000), (NULL)
+SELECT pg_size_pretty(n) FROM sizes ORDER BY n
+SELECT pg_size_pretty(sum(n)), pg_blocking_pids(1), pg_blocking_pids(1) = '{}', 1 = ANY(pg_blocking_pids(1)) FROM sizes
+SELECT pg_size_pretty(10752::bigint), pg_size_pretty(10485248::bigint)
