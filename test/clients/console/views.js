@@ -99,6 +99,8 @@ await scenario({
     if (process.env.NERVIX_SCREENSHOTS) await page.screenshot({ path: `${process.env.NERVIX_SCREENSHOTS}/lag.png` });
     await audit(page);
     await click(statement, "Cancel");
+    await click(page.getByRole("dialog"), "Close");
+    await click(statement, "Cancel");
     await click(page.getByRole("dialog"), "Cancel statement");
     assert.match(await reader, /cancel/);
     await page.getByText("No statement is running").waitFor();

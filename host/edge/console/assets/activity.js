@@ -16,12 +16,20 @@ const running = `SELECT pid, usename, datname, query, wait_event, query_start::T
 /** @param {number | null} n */
 const seconds = (n) => n !== null && `${Math.max(n, 0).toFixed(1)} s`;
 
+/** @param {string} text */
+const abbreviate = (text) => (text.length > 300 ? text.slice(0, 300) + " ..." : text);
+
 /** @param {any} s a row of the query running */
 function cancel(s) {
   // The session may have begun another statement since.
-  const text = `SELECT pg_cancel_backend(pid) FROM pg_catalog.pg_stat_activity
-    WHERE pid = ${s.pid} AND query_start::TEXT = '${s.began}'`;
-  ask("Cancel this statement?", code(s.query), "Cancel statement", () => command(text), true);
+  const text = `SELECT pg_cancel_backend(pid) AS delivered FROM pg_catalog.pg_stat_activity
+    WHERE pid = ${s.pid} AND query_start::TEXT = '${s.began}' AND state = 'active' FORMAT JSON`;
+  async function submit() {
+    const [row] = (await command(text)).data.rows;
+    if (!row) throw new Error("The statement has already ended.");
+    if (!row.delivered) throw new Error("This kind of statement cannot be cancelled.");
+  }
+  ask("Cancel this statement?", code(abbreviate(s.query)), "Cancel statement", submit, true, "Close");
 }
 
 /** @type {(visit: Visit) => Page} */
@@ -34,7 +42,12 @@ export function activityPage({ domain, args: [order = "lag_seconds"], signal }) 
     const rows = all
       .filter((s) => s.datname === domain)
       .map((s) => [
-        h("div", "prose", h("code", {}, s.query), h("p", "muted", s.wait_event && `Waits for ${s.wait_event}`)),
+        h(
+          "div",
+          "prose",
+          h("code", { title: s.query }, abbreviate(s.query)),
+          h("p", "muted", s.wait_event && `Waits for ${s.wait_event}`),
+        ),
         s.usename,
         seconds(s.age),
         button("Cancel", () => cancel(s)),

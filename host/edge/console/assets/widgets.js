@@ -256,7 +256,7 @@ export function code(text) {
  * @param {string} verb the label of the button that submits
  * @param {() => Promise<unknown>} submit
  */
-export function ask(title, content, verb, submit, dangerous = false) {
+export function ask(title, content, verb, submit, dangerous = false, closeLabel = "Cancel") {
   const outcome = h("div", { role: "alert" });
   const confirm = h("button", dangerous ? "danger" : "primary", verb);
   /** @param {Event} event */
@@ -284,7 +284,7 @@ export function ask(title, content, verb, submit, dangerous = false) {
       h(
         "div",
         "actions end",
-        button("Cancel", () => dialog.close()),
+        button(closeLabel, () => dialog.close()),
         confirm,
       ),
     ),
