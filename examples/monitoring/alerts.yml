@@ -86,7 +86,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.kind }} {{ $labels.name }} in domain {{ $labels.domain }} lags behind its tables"
-          description: DESCRIBE names the cause, which is a costly join or a large transaction.
+          description: Its queries wait. The column detail of nervix.relations names the cause.
       - alert: NervixViewLoading
         expr: max by (job, domain, kind, name) (nervix_epoch_loading) > 0
         for: 30m

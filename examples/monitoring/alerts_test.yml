@@ -168,7 +168,7 @@ tests:
           - exp_labels: {job: nervix, domain: shop, kind: VIEW, name: pairs, severity: warning}
             exp_annotations:
               summary: 'VIEW pairs in domain shop lags behind its tables'
-              description: DESCRIBE names the cause, which is a costly join or a large transaction.
+              description: Its queries wait. The column detail of nervix.relations names the cause.
       - alertname: NervixViewLoading
         eval_time: 30m
         exp_alerts:

@@ -192,7 +192,8 @@ func explainCancel(ctx context.Context, err error, cause string) error {
 		return err
 	}
 	return query.NewError(fault.QueryCancelled, ended.Diagnostics[0].Message+" while it waited for "+cause,
-		"SET consistency = stale reads the last result of the view, if it has had one")
+		"wait, or replace or drop the view; outside writes and REPEATABLE READ, "+
+			"SET consistency = stale reads its last result, if it has had one")
 }
 
 func domainRef(name ident.Domain) ident.Ref { return ident.Ref{Kind: ident.KindDomain, Name: name} }

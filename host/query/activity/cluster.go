@@ -135,11 +135,17 @@ func (r *Registry) signalLocal(s Signal) signalResult {
 	return signalResult{Delivered: true}
 }
 
+// peerError names the node that has not responded, also if the statement was cancelled or timed out meanwhile.
 func peerError(ctx context.Context, node ident.Node, err error) error {
-	if ctx.Err() != nil {
-		return context.Cause(ctx)
+	const hint = "try again; a node is left out once SHOW CLUSTER STATUS shows it as down"
+	cause := context.Cause(ctx)
+	if cause == nil {
+		message := "cannot reach the sessions of node " + node.String() + ": " + err.Error()
+		return query.NewError(fault.ClusterOwnerAway, message, hint)
 	}
-	return query.NewError(fault.ClusterOwnerAway,
-		"cannot reach the sessions of node "+node.String()+": "+err.Error(),
-		"try again; a node is left out once SHOW CLUSTER STATUS shows it as down")
+	if ended, ok := cause.(*query.Error); ok && ended.Diagnostics[0].Code == fault.QueryCancelled {
+		message := ended.Diagnostics[0].Message + " while it waited for node " + node.String()
+		return query.NewError(fault.QueryCancelled, message, hint)
+	}
+	return cause
 }
