@@ -20,6 +20,9 @@ func parseExplain(p *parser, start int) ast.Statement {
 		return parseDescribeTransaction(p, start)
 	}
 	analyze := p.skipWord("ANALYZE")
+	if !analyze && p.skipSign("(") {
+		analyze = p.explainOptions()
+	}
 	p.skipMaterialized()
 	if p.accept("VIEW") {
 		view := &ast.ExplainView{Analyze: analyze, Name: p.named(ident.KindView), Format: p.format()}
@@ -49,6 +52,32 @@ func parseExplain(p *parser, start int) ast.Statement {
 	s.Format = p.format()
 	s.Node = p.from(start)
 	return s
+}
+
+// explainOptions parses PostgreSQL's list of options after its opening parenthesis, and reports whether
+// ANALYZE is on. The options that only select details have no effect.
+func (p *parser) explainOptions() (analyze bool) {
+	for more := true; more; more = p.skipSign(",") {
+		switch {
+		case p.skipWord("ANALYZE", "ANALYSE"):
+			analyze = p.explainOptionValue()
+		case p.skipWord("VERBOSE", "COSTS", "SETTINGS", "BUFFERS", "WAL", "TIMING", "SUMMARY"):
+			p.explainOptionValue()
+		case p.skipWords("FORMAT", "TEXT"):
+		default:
+			p.unsupported("this option of EXPLAIN", "write EXPLAIN or EXPLAIN ANALYZE, which print the plan as text")
+		}
+	}
+	p.expectSign(")")
+	if !p.atQuery() && !p.tok.IsWord("VIEW", "MATERIALIZED") {
+		p.unsupported("EXPLAIN of this statement with options", "it takes a query, or VIEW and a name")
+	}
+	return analyze
+}
+
+// explainOptionValue parses an optional boolean, which is true by default.
+func (p *parser) explainOptionValue() bool {
+	return p.skipWord("TRUE", "ON") || !p.skipWord("FALSE", "OFF")
 }
 
 func parseDescribeTransaction(p *parser, start int) ast.Statement {

@@ -208,6 +208,27 @@ func (n Names) Qualify(stmt ast.Statement, text string, temporary bool) (string,
 	return applyEdits(text, q.edits), q.err
 }
 
+// QualifyReport is Qualify for a report about a table, view or index. It leaves a name that Find cannot resolve.
+func (n Names) QualifyReport(stmt ast.Statement, text string) string {
+	var subject ast.Ident
+	kind := ident.KindView
+	switch stmt := stmt.(type) {
+	case *ast.Describe:
+		subject, kind = stmt.Name, stmt.Kind
+	case *ast.ShowCreate:
+		subject, kind = stmt.Name, stmt.Kind
+	case *ast.DescribeColumns:
+		subject = stmt.Name
+	case *ast.ExplainView:
+		subject = stmt.Name
+	}
+	q := qualifier{Names: n, text: text}
+	if !ast.InSchema(kind) || !n.exists(q.find(subject)) {
+		return text
+	}
+	return applyEdits(text, q.edits)
+}
+
 // qualifier collects the edits and the first error of Names.Qualify.
 type qualifier struct {
 	Names

@@ -30,6 +30,8 @@ type Plan struct {
 	postgres bool
 	// cutsNow cuts now() to microseconds, so that a written time equals what PostgreSQL's clients read.
 	cutsNow bool
+	// usesWallClock makes now() ignore the clock of a paced domain. See systemRelation.
+	usesWallClock bool
 	// system is nil unless the query uses Options.System.
 	system System
 

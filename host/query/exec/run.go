@@ -109,7 +109,7 @@ func (p *Plan) newRun(snapshot query.Snapshot, arguments query.Arguments) (*run,
 		return nil, err
 	}
 	r := &run{plan: p, snapshot: snapshot, arguments: append(slices.Clip(arguments[:len(p.parameters)]), p.literals...)}
-	if snapshot != nil {
+	if snapshot != nil && !p.usesWallClock {
 		r.now = snapshot.Now()
 	} else {
 		r.now = vtime.LogicalFromNS(osclock.UTC().NS())

@@ -21,6 +21,8 @@ import (
 type System interface {
 	// Session describes the client.
 	Session() sqlapi.Session
+	// IsPaced reports whether the client's domain has a clock of its own.
+	IsPaced() bool
 	// Fields returns the columns of a system relation, or nil if there is none of that name.
 	Fields(relation ident.Name) []types.Field
 	// Read returns all rows of a system relation, or nil if it is empty.
@@ -40,6 +42,9 @@ func (p *Plan) systemRelation(graph *model.Graph, system System, name ident.Name
 		return nil
 	}
 	p.system = system
+	// System relations have wall-clock times. By a paced clock, every statement could seem old enough to cancel.
+	isTime := func(f types.Field) bool { return f.Type.Scalar == types.Datetime }
+	p.usesWallClock = p.usesWallClock || system.IsPaced() && slices.ContainsFunc(fields, isTime)
 	return &sqlapi.Relation{Schema: types.NewSchema(name, fields), Supplied: true, System: true}
 }
 

@@ -158,6 +158,9 @@ func (s *session) executeTranslated(
 	if err := ddl.CheckSchemaName(stmt, text); err != nil && s.translatesNames() {
 		return control.Outcome{}, err
 	}
+	if subject, _ := reportSubject(stmt); subject.Name != "" && s.translatesNames() {
+		return s.executeQualifiedReport(ctx, stmt, text, last)
+	}
 	if !s.translatesNames() || !definesRelation(stmt) {
 		return s.executeControl(ctx, stmt, text, last)
 	}
@@ -185,6 +188,23 @@ func (s *session) executeTranslated(
 		qualified = withoutIfNotExists(draft.Catalog, qualified)
 	}
 	s.ownsObjects = s.ownsObjects || strings.Contains(qualified, names.Temporary)
+	out, err := s.executeControl(ctx, stmt, qualified, last)
+	if err != nil && qualified != text {
+		err = unlocated(err)
+	}
+	return out, err
+}
+
+// executeQualifiedReport is executeControl for a report whose subject may be in a schema of search_path.
+func (s *session) executeQualifiedReport(
+	ctx context.Context, stmt ast.Statement, text string, last bool,
+) (control.Outcome, error) {
+	qualified := text
+	if d := s.config.Control.State().Domains[s.domain]; d != nil {
+		if graph, err := s.graphOf(d); err == nil { // a report that needs the graph returns the error
+			qualified = s.namesIn(graph.Catalog()).QualifyReport(stmt, text)
+		}
+	}
 	out, err := s.executeControl(ctx, stmt, qualified, last)
 	if err != nil && qualified != text {
 		err = unlocated(err)

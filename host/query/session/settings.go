@@ -103,6 +103,8 @@ func errUnknownSetting(name string) error {
 	switch name {
 	case "databases", "domains":
 		hint = "LIST DOMAINS shows the databases"
+	case "processlist":
+		hint = "SELECT * FROM pg_stat_activity shows the running statements"
 	case "sources":
 		hint = "SHOW TABLES shows the source of each table"
 	case "sinks":

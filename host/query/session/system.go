@@ -15,6 +15,7 @@ import (
 	"github.com/nervix-go/nervix/host/query"
 	"github.com/nervix-go/nervix/host/query/activity"
 	"github.com/nervix-go/nervix/host/query/pgcatalog"
+	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/sql/sqlapi"
 )
 
@@ -65,6 +66,12 @@ func (a *systemAccess) Session() sqlapi.Session {
 		User: string(a.user), Database: s.database(), SearchPath: s.searchPath(), ProcessID: a.processID,
 		Setting: catalogSettings{s}.Get,
 	}
+}
+
+// IsPaced implements exec.System.
+func (a *systemAccess) IsPaced() bool {
+	d := a.service.config.Control.State().Domains[a.domain]
+	return d != nil && d.Pace == registry.Paced
 }
 
 // Fields implements exec.System.
