@@ -98,13 +98,25 @@ func (p *profile) noteUsage(a *attempt) {
 }
 
 func (p *profile) noteRestart(partitioned *sqlapi.Stage) {
-	if p == nil {
-		return
+	if p != nil {
+		p.stages[partitioned].partitioned = true
 	}
-	for _, s := range p.stages {
-		s.rows, s.peakState = 0, 0
+}
+
+// resetStages forgets the last attempt of a stage and its inputs, or of all stages if root is nil.
+func (p *profile) resetStages(root *sqlapi.Stage) {
+	switch {
+	case p == nil:
+	case root == nil:
+		for _, s := range p.stages {
+			s.rows, s.peakState = 0, 0
+		}
+	case p.stages[root] != nil:
+		p.stages[root].rows, p.stages[root].peakState = 0, 0
+		for _, input := range root.Inputs {
+			p.resetStages(input)
+		}
 	}
-	p.stages[partitioned].partitioned = true
 }
 
 // describe returns the note of a step. See sqlapi.Explainer.

@@ -105,64 +105,6 @@ func (r *run) concatenated(inputs []cursor) cursor {
 	})
 }
 
-// A spool keeps each batch of its input until all its readers have had it.
-type spool struct {
-	run     *run
-	input   cursor
-	readers int
-
-	// batches starts with the batch whose number is first. rows and bytes count all that were read.
-	batches     []spooledBatch
-	first       int
-	rows, bytes int64
-	ended       bool
-}
-
-type spooledBatch struct {
-	rows   arrow.RecordBatch
-	bytes  int64
-	unread int
-}
-
-// readAhead adds the next batch of the input, or sets ended.
-func (s *spool) readAhead() error {
-	rows, err := s.run.pull(s.input)
-	if rows == nil {
-		s.ended = true
-		return err
-	}
-	size := batchBytes(rows)
-	s.batches = append(s.batches, spooledBatch{rows, size, s.readers})
-	s.rows += rows.NumRows()
-	s.bytes += size
-	return s.run.reserve(size)
-}
-
-func (s *spool) newReader() cursor {
-	position := 0
-	return cursorFunc(func() (arrow.RecordBatch, error) {
-		for position == s.first+len(s.batches) {
-			if s.ended {
-				return nil, nil
-			}
-			if err := s.readAhead(); err != nil {
-				return nil, err
-			}
-		}
-		b := &s.batches[position-s.first]
-		rows := b.rows
-		position++
-		b.unread--
-		if b.unread == 0 { // all readers have also had the earlier ones
-			s.run.release(b.bytes)
-			b.rows = nil
-			s.batches = s.batches[1:]
-			s.first++
-		}
-		return rows, nil
-	})
-}
-
 // A batch that is decoded from stored rows ends at either bound.
 const (
 	decodedRows  = 4096

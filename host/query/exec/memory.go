@@ -46,6 +46,14 @@ func (r *run) reserve(bytes int64) error {
 		}
 		err = r.checkMemory()
 	}
+	if err != nil {
+		for _, shared := range r.spools {
+			if err := shared.spill(); err != nil {
+				return err
+			}
+		}
+		err = r.checkMemory()
+	}
 	r.outOfMemory = err != nil
 	return err
 }

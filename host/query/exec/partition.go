@@ -35,19 +35,51 @@ const (
 
 // restartPartitioned prepares another attempt after an error, and reports whether that can help.
 func (r *run) restartPartitioned() bool {
-	if !r.outOfMemory || r.hasOutput || len(r.partitionable) == 0 {
+	if r.hasOutput || !r.restartFrom(attempt{}) {
 		return false
 	}
-	largest := slices.MaxFunc(r.partitionable, func(a, b *operatorCursor) int {
+	r.profile.resetStages(nil)
+	return true
+}
+
+// restartFrom is restartPartitioned for the cursors that were opened since the attempt was copied to
+// start. No other cursor may have run since.
+func (r *run) restartFrom(start attempt) bool {
+	candidates := r.partitionable[len(start.partitionable):]
+	if !r.outOfMemory || len(candidates) == 0 {
+		return false
+	}
+	largest := slices.MaxFunc(candidates, func(a, b *operatorCursor) int {
 		return cmp.Compare(a.heldBytes(), b.heldBytes())
 	})
 	if largest.heldBytes() < r.held/restartDivisor {
 		return false
 	}
-	r.releaseAttempt()
+	r.releaseSince(start)
 	r.profile.noteRestart(largest.stage)
 	r.partitioned = append(r.partitioned, largest.stage)
 	return true
+}
+
+// openRestartable opens an input of UNION ALL at its first use. The query may have returned rows of
+// earlier inputs by then, so this input restarts alone if it runs out of memory before its own first row.
+func (r *run) openRestartable(stage *sqlapi.Stage) cursor {
+	var input cursor
+	return cursorFunc(func() (arrow.RecordBatch, error) {
+		if input != nil {
+			return input.next()
+		}
+		for {
+			start := r.attempt
+			input = r.open(stage)
+			rows, err := input.next()
+			sharesState := len(r.spools) > 0 || len(r.fixpoints) > 0 || r.activeSort != nil
+			if err == nil || !r.hasOutput || sharesState || !r.restartFrom(start) {
+				return rows, err
+			}
+			r.profile.resetStages(stage)
+		}
+	})
 }
 
 // keyFields returns the input fields by which an aggregator or ranker divides its rows.
@@ -135,7 +167,8 @@ func (c *partitionedCursor) sortInputs() error {
 func (c *partitionedCursor) hashKeys(input int, rows arrow.RecordBatch) []uint64 {
 	var keys stateful.Keys
 	defer keys.Release()
-	if join := model.PlanOf[model.Joiner](c.plan.node); join != nil {
+	join := model.PlanOf[model.Joiner](c.plan.node)
+	if join != nil {
 		bench := c.run.bench()
 		bench.BeginRows(int(rows.NumRows()), nil, c.run.now)
 		defer bench.End()
@@ -153,9 +186,22 @@ func (c *partitionedCursor) hashKeys(input int, rows arrow.RecordBatch) []uint64
 	var key []byte
 	for row := range hashes {
 		key = keys.AppendShortKey(key[:0], row)
+		if join != nil && matchesNothing(join, keys.Columns, row) { // spread these over all partitions
+			key = binary.AppendVarint(key, c.sorted[input].count+int64(row))
+		}
 		hashes[row] = xxh3.Hash(key)
 	}
 	return hashes
+}
+
+// matchesNothing reports whether a null in its key keeps a row from joining any other.
+func matchesNothing(join *model.Joiner, keys []arrow.Array, row int) bool {
+	for i, column := range keys {
+		if !join.NullSafe[i] && column.IsNull(row) {
+			return true
+		}
+	}
+	return false
 }
 
 // nextPartition returns a cursor for the next range of hashes. The stored input decides where that

@@ -187,25 +187,27 @@ func (r *run) Close() {
 	if r.err == nil {
 		r.recycleEvaluator()
 	}
-	r.releaseAttempt()
+	r.releaseSince(attempt{})
 	*r = run{err: cmp.Or(r.err, io.EOF)}
 }
 
-// releaseAttempt closes the scans and files of the current attempt, and releases its memory.
-func (r *run) releaseAttempt() {
-	for _, scan := range r.scans {
+// releaseSince returns to an earlier copy of the attempt. It releases the scans, files and memory that
+// were added since.
+func (r *run) releaseSince(start attempt) {
+	for _, scan := range r.scans[len(start.scans):] {
 		scan.close()
 	}
-	for _, cleanup := range r.cleanups {
+	for _, cleanup := range r.cleanups[len(start.cleanups):] {
 		cleanup()
 	}
-	if r.spilledBytes != 0 {
-		r.plan.executor.spilled.Add(-r.spilledBytes)
+	if r.spilledBytes != start.spilledBytes {
+		r.plan.executor.spilled.Add(start.spilledBytes - r.spilledBytes)
 	}
-	if r.held != 0 {
-		r.release(r.held)
+	if r.held != start.held {
+		r.release(r.held - start.held)
 	}
-	r.attempt = attempt{}
+	clear(r.partitionable[len(start.partitionable):]) // start may share the array
+	r.attempt = start
 }
 
 // pull returns the next rows of a cursor, unless the query is cancelled. They are nil at the end or after an error.
@@ -257,7 +259,11 @@ func (r *run) newStageCursor(stage *sqlapi.Stage) cursor {
 	}
 	inputs := make([]cursor, len(stage.Inputs))
 	for i, input := range stage.Inputs {
-		inputs[i] = r.open(input)
+		if stage.Kind == sqlapi.StageUnion {
+			inputs[i] = r.openRestartable(input)
+		} else {
+			inputs[i] = r.open(input)
+		}
 	}
 	if stage.Kind == sqlapi.StageUnion {
 		return r.concatenated(inputs)

@@ -33,6 +33,12 @@ func TestSpilledQueriesMatch(t *testing.T) {
 		"SELECT count(*), sum(a.id * b.k) FROM large a ASOF JOIN large b ON a.k = b.k AND a.id > b.id",
 		"SELECT sum(id * n), max(s) FROM (SELECT *, rank() OVER (PARTITION BY k ORDER BY s) AS n FROM large)",
 		"SELECT s, sum(b.k) FROM large a JOIN large b USING (s) GROUP BY s ORDER BY 2, 1 LIMIT 600",
+		"SELECT count(*), max(a.s), max(b.s) FROM large a FULL JOIN large b " +
+			"ON CASE WHEN a.k = 0 THEN a.id END = CASE WHEN b.k = 0 THEN b.id END",
+		"WITH c AS (SELECT id, repeat(max(s), 5) AS s FROM large GROUP BY id) " +
+			"SELECT count(*), max(s) FROM c WHERE s > (SELECT min(s) FROM c)",
+		// The restart must not repeat the rows that the client has.
+		"SELECT name FROM customers UNION ALL SELECT max(s) FROM (SELECT DISTINCT s FROM large)",
 	} {
 		t.Setenv("TMPDIR", dir+"/missing")
 		s.executor.MemoryLimit = 0
@@ -58,11 +64,4 @@ func TestReplySpills(t *testing.T) {
 	reply, err := s.prepare("SELECT count(*) FROM (SELECT DISTINCT s FROM large)").Reply(t.Context(), s.Snapshot, nil)
 	require.NoError(t, err)
 	require.Equal(t, string(reply.Listed[0].Payload), `{"count":50000}`)
-}
-
-// A restart would repeat the rows that the client has.
-func TestNoRestartAfterTheFirstRow(t *testing.T) {
-	s := newShop(t)
-	s.executor.MemoryLimit = spillLimit
-	s.expectError("SELECT name FROM customers UNION ALL SELECT DISTINCT s FROM large", fault.QueryMemory)
 }
