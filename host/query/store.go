@@ -80,6 +80,9 @@ type Range struct {
 	// Low and High have one value of the field's type, which is not null. A nil bound is absent.
 	Low, High               arrow.Array
 	ExcludeLow, ExcludeHigh bool
+	// Points, if not nil, has values between the bounds. All ranges of the scan must then have equally
+	// many. The store may omit a row unless, for some i, it has the value i of each range.
+	Points arrow.Array
 }
 
 // ReadOptions adjusts which rows a snapshot has. The zero value reads transactionally.

@@ -176,15 +176,14 @@ func (s *scanner) readPart(state keyed.State) {
 		indexed := s.path.index != nil && s.path.index.Complete(state, b)
 		switch {
 		case len(s.spans) == 0 && indexed:
-			s.spans, s.indexed = append(s.spans, s.path.indexSpan), true
+			s.spans, s.indexed = append(s.spans, s.path.indexSpans...), true
 		case len(s.spans) == 0:
 			s.spans, s.indexed = append(s.spans, s.path.rows...), false
 		case s.indexed && !indexed:
 			s.check(errInterrupted(s.relation.name, "its index was dropped"))
 		}
 		for len(s.spans) > 0 && !s.pageEnded() && s.readSpan(state, b, &s.spans[0]) {
-			s.spans = slices.Delete(s.spans, 0, 1)
-			s.limit.rows = 0
+			s.finishSpan()
 		}
 		if len(s.spans) == 0 {
 			s.branches = s.branches[1:]
@@ -192,6 +191,17 @@ func (s *scanner) readPart(state keyed.State) {
 		}
 	}
 	s.check(state.Err())
+}
+
+// finishSpan removes the first span.
+func (s *scanner) finishSpan() {
+	s.limit.rows = 0
+	if len(s.spans) == 1 {
+		s.spans = s.spans[:0] // the next branch reuses the memory
+		return
+	}
+	s.spans = s.spans[1:]
+	s.visited++ // even empty spans must not hold the lock for long
 }
 
 // readSpan adds the rows of a span to the page. If that ends first, it advances the span and returns false.

@@ -4,6 +4,7 @@ package store
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 	"sync"
 
@@ -44,6 +45,8 @@ type bound struct {
 	Field int
 	// Single means that no value but From is in the span.
 	Single bool `json:",omitempty"`
+	// Points has the keys of query.Range.Points. Older nodes ignore them.
+	Points [][]byte `json:",omitempty"`
 }
 
 var (
@@ -129,13 +132,20 @@ func (r *relation) addRange(s *selection, in query.Range) error {
 	if !ok {
 		return errNoField(r.Schema, in.Field)
 	}
-	if !r.hasTypeOf(in.Low, field) || !r.hasTypeOf(in.High, field) {
+	if !r.hasTypeOf(in.Low, field) || !r.hasTypeOf(in.High, field) || !r.hasTypeOf(in.Points, field) {
 		return errValueType
 	}
 	if s.boundOf(field) == nil {
 		s.Bounds = append(s.Bounds, bound{span: notNull, Field: field})
 	}
 	b := s.boundOf(field)
+	if in.Points != nil {
+		var encoder rowcodec.Encoder
+		encoder.Reset([]arrow.Array{in.Points})
+		for i := range in.Points.Len() {
+			b.Points = append(b.Points, encoder.AppendShortKey(nil, i))
+		}
+	}
 
 	// No key is a prefix of another, so the end of its prefix lies before the next value.
 	low, high := keyOf(in.Low), keyOf(in.High)
@@ -197,8 +207,8 @@ type accessPath struct {
 	// rows has spans of versioned.RowsTable.
 	rows []span
 	// index, if not nil, is used instead in the branches in which it is complete.
-	index     *versioned.Index
-	indexSpan span
+	index      *versioned.Index
+	indexSpans []span
 	// rowsFirst and indexFirst are selection.First if those entries are in its order, and otherwise nil.
 	rowsFirst, indexFirst *firstRows
 }
@@ -212,6 +222,9 @@ func (r *relation) accessPath(s *selection) (p accessPath) {
 			p.rows = append(p.rows, span{From: k.Key, To: stateful.PrefixEnd(bytes.Clone(k.Key))})
 		}
 		return p
+	}
+	if s.hasPoints() {
+		return r.pointsPath(s.Bounds)
 	}
 	// Of equally narrow spans, one that can end early is the best.
 	assess := func(fields []int) (keys span, first *firstRows, score int) {
@@ -232,9 +245,44 @@ func (r *relation) accessPath(s *selection) (p accessPath) {
 	for i := range r.indexes {
 		if values, first, score := assess(r.indexes[i].Fields); score > best {
 			best, p.index, p.indexFirst = score, &r.indexes[i], first
-			p.indexSpan.From, p.indexSpan.To = p.index.Span(values.From, values.To)
+			from, to := p.index.Span(values.From, values.To)
+			p.indexSpans = []span{{from, to}}
 		}
 	}
 	p.full = best == 0
 	return p
+}
+
+// hasPoints reports whether all bounds have points, and equally many.
+func (s *selection) hasPoints() bool {
+	return len(s.Bounds) > 0 && !slices.ContainsFunc(s.Bounds, func(b bound) bool {
+		return len(b.Points) == 0 || len(b.Points) != len(s.Bounds[0].Points)
+	})
+}
+
+// pointsPath returns the union of the paths to each point. They all restrict the same fields, so they
+// use the same index, and any two of their spans are equal or disjoint.
+func (r *relation) pointsPath(bounds []bound) (union accessPath) {
+	point := selection{Bounds: make([]bound, len(bounds))}
+	for i := range bounds[0].Points {
+		for j, b := range bounds {
+			keys := span{From: b.Points[i], To: stateful.PrefixEnd(bytes.Clone(b.Points[i]))}
+			point.Bounds[j] = bound{span: keys, Field: b.Field, Single: true}
+		}
+		path := r.accessPath(&point)
+		union.full, union.index = path.full, path.index
+		union.rows = append(union.rows, path.rows...)
+		union.indexSpans = append(union.indexSpans, path.indexSpans...)
+	}
+	union.rows = distinctSpans(union.rows)
+	union.indexSpans = distinctSpans(union.indexSpans)
+	return union
+}
+
+// distinctSpans sorts spans in place. Of those with the same start, it keeps the widest.
+func distinctSpans(spans []span) []span {
+	slices.SortFunc(spans, func(a, b span) int {
+		return cmp.Or(bytes.Compare(a.From, b.From), bytes.Compare(b.To, a.To))
+	})
+	return slices.CompactFunc(spans, func(a, b span) bool { return bytes.Equal(a.From, b.From) })
 }

@@ -32,6 +32,8 @@ type layer struct {
 	// indexOnce builds the first table. A layer in memory needs none until a key fails to ascend, or is looked
 	// up. Several goroutines may read a layer that is complete.
 	indexOnce sync.Once
+	// uniqueIndexes caches the results of execution.indexOf. Only the writing goroutine uses it.
+	uniqueIndexes []uniqueIndex
 }
 
 func newLayer(file *spillFile) *layer { return &layer{blockList: blockList{file: file}} }

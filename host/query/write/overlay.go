@@ -180,7 +180,12 @@ func (r *overlayRows) ownRows() query.Rows {
 			return c, ok
 		}
 	}
-	return decodeRows(r.buffer.table.fields, nil, func(d *rowcodec.Decoder) error {
+	return writtenRows(r.buffer.table, next)
+}
+
+// writtenRows returns the rows that a sequence of changes inserts or updates.
+func writtenRows(t *table, next func() (writelog.Change, bool)) query.Rows {
+	return decodeRows(t.fields, nil, func(d *rowcodec.Decoder) error {
 		for c, ok := next(); ok; c, ok = next() {
 			if !c.Deletes() {
 				_, err := d.Append(c.Row)

@@ -8,12 +8,12 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"maps"
 	"math"
 	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/memory"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/nspl/ast"
@@ -24,9 +24,6 @@ import (
 // A UNIQUE constraint is enforced in two places. A statement looks up each new value in the index of the
 // constraint, at its own epoch. It also records a writelog.Claim for the value, so that the log rejects
 // the transaction if another has claimed that value since.
-
-// scannedRowsPerValue is about how many rows of a range cost as much as one lookup in an index.
-const scannedRowsPerValue = 256
 
 // A unique is a UNIQUE constraint that a statement must check.
 type unique struct {
@@ -105,22 +102,15 @@ func (x *execution) lookUpUniques(columns []arrow.Array) (list []uniqueValues, _
 	for _, u := range x.uniques {
 		v := uniqueValues{unique: u, values: pick(columns, u.columns), holders: map[string][]byte{}}
 		v.byRow = u.claims(v.values)
-		note := func(claim string, key []byte, _ []arrow.Array, _ int) { v.holders[claim] = bytes.Clone(key) }
-		if err := x.scanHolders(x.committed, v, v.firstRows(nil), nil, note); err != nil {
-			return nil, err
+		if x.earlier.truncated == 0 {
+			err := x.scanHolders(v, v.firstRows(nil), nil, func(claim string, key []byte, _ []arrow.Array, _ int) {
+				v.holders[claim] = bytes.Clone(key)
+			})
+			if err != nil {
+				return nil, err
+			}
 		}
-
-		// The earlier writes of the transaction have no index, so they are read only for the values
-		// that they may have added or removed.
-		doubtful := v.firstRows(func(claim string) bool {
-			_, claimed := x.earlier.get([]byte(claim))
-			_, changed := x.earlier.get(v.holders[claim])
-			return claimed || v.holders[claim] != nil && (changed || x.earlier.truncated != 0)
-		})
-		for claim := range doubtful {
-			delete(v.holders, claim)
-		}
-		if err := x.scanHolders(x.snapshot, v, doubtful, nil, note); err != nil {
+		if err := x.applyEarlierWrites(v); err != nil {
 			return nil, err
 		}
 		list = append(list, v)
@@ -141,12 +131,15 @@ func (v uniqueValues) firstRows(test func(claim string) bool) map[string]int {
 
 var errWideRange = errors.New("the range has too many rows")
 
-// scanHolders visits the rows of a snapshot that have one of the wanted values, some more than once.
+// scanHolders visits the committed rows that have one of the wanted values, some more than once.
 // The visited columns start with the leading ones.
 func (x *execution) scanHolders(
-	snapshot query.Snapshot, v uniqueValues, wanted map[string]int, leading []int,
+	v uniqueValues, wanted map[string]int, leading []int,
 	visit func(claim string, key []byte, columns []arrow.Array, row int),
 ) error {
+	if len(wanted) == 0 {
+		return nil
+	}
 	t, read := x.table, slices.Clone(leading)
 	for _, column := range slices.Concat(t.key, v.columns) {
 		if !slices.Contains(read, column) {
@@ -154,8 +147,8 @@ func (x *execution) scanHolders(
 		}
 	}
 	positions := func(columns []int) []int { return fieldIndexes(pick(t.fields, read), t.fieldNames(columns)) }
-	scan := func(rows []int, limit int) error {
-		found, err := snapshot.Scan(x.ctx, query.Scan{Relation: t.name(), Fields: t.fieldNames(read), Ranges: v.ranges(t, rows)})
+	scan := func(ranges []query.Range, limit int) error {
+		found, err := x.committed.Scan(x.ctx, query.Scan{Relation: t.name(), Fields: t.fieldNames(read), Ranges: ranges})
 		if err != nil {
 			return err
 		}
@@ -175,30 +168,31 @@ func (x *execution) scanHolders(
 	}
 
 	// One scan from the least to the greatest value serves a small table, or values that are close together.
-	rows := slices.Collect(maps.Values(wanted))
-	if len(rows) > 1 {
-		if err := scan(rows, scannedRowsPerValue*len(rows)); !errors.Is(err, errWideRange) {
-			return err
-		}
+	// If it returns too many rows, a second scan looks up each value.
+	var rows []int32
+	for _, row := range wanted {
+		rows = append(rows, int32(row))
 	}
-	for i := range rows {
-		if err := scan(rows[i:i+1], math.MaxInt); err != nil {
-			return err
-		}
+	ranges := v.ranges(t, rows)
+	if err := scan(ranges, len(rows)); !errors.Is(err, errWideRange) {
+		return err
 	}
-	return nil
+	for i, points := range take(v.values, rows) {
+		ranges[i].Points = points
+	}
+	return scan(ranges, math.MaxInt)
 }
 
 // ranges returns, for each column, the range from the least to the greatest value of some rows.
-func (v uniqueValues) ranges(t *table, rows []int) (ranges []query.Range) {
+func (v uniqueValues) ranges(t *table, rows []int32) (ranges []query.Range) {
 	for i, column := range v.values {
 		keys := newEncoder([]arrow.Array{column})
 		var first, second []byte
-		compare := func(a, b int) int {
-			first, second = keys.codec.AppendKey(first[:0], a), keys.codec.AppendKey(second[:0], b)
+		compare := func(a, b int32) int {
+			first, second = keys.codec.AppendKey(first[:0], int(a)), keys.codec.AppendKey(second[:0], int(b))
 			return bytes.Compare(first, second)
 		}
-		value := func(row int) arrow.Array { return array.NewSlice(column, int64(row), int64(row+1)) }
+		value := func(row int32) arrow.Array { return array.NewSlice(column, int64(row), int64(row+1)) }
 		ranges = append(ranges, query.Range{
 			Field: t.fields[v.columns[i]].Name,
 			Low:   value(slices.MinFunc(rows, compare)), High: value(slices.MaxFunc(rows, compare)),
@@ -270,15 +264,30 @@ func (x *execution) upsertHolders(list []uniqueValues, columns []arrow.Array) (l
 	held := v.firstRows(func(claim string) bool { return v.holders[claim] != nil })
 	found := lookup{byKey: map[string]*keyMatch{}}
 	pairs, proposed := newRowList(x.upsertInput, x.file), newEncoder(nil)
-	err := x.scanHolders(x.snapshot, v, held, x.table.all, func(claim string, key []byte, stored []arrow.Array, row int) {
+
+	addPair := func(claim string, key []byte, stored []arrow.Array, row int) {
 		if found.byKey[string(key)] == nil {
 			first := int32(held[claim])
 			found.byKey[string(key)] = &keyMatch{proposed: first, stored: true}
 			proposed.codec.Reset(slices.Concat(take(stored, []int32{int32(row)}), take(columns, []int32{first})))
 			pairs.add(proposed.row(0))
 		}
-	})
-	if err != nil {
+	}
+
+	// The transaction has the holders that it has written. The others are read from the table.
+	decoder := newDecoder(x.table.fields)
+	for claim := range held {
+		written, ok := x.earlier.get(v.holders[claim])
+		if !ok {
+			continue
+		}
+		if _, err := decoder.Append(written.Row); err != nil {
+			return lookup{}, err
+		}
+		addPair(claim, written.Key, decoder.Finish(memory.DefaultAllocator), 0)
+		delete(held, claim)
+	}
+	if err := x.scanHolders(v, held, x.table.all, addPair); err != nil {
 		return lookup{}, err
 	}
 	for _, claim := range v.byRow {
