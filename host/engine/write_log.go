@@ -119,7 +119,8 @@ func (e *Engine) sendTransaction(ctx context.Context, q commitQuery) (writelog.O
 				"the commit was interrupted; the transaction applies wholly or not at all", nil)
 		case outcome.Verdict == writelog.DiskFull:
 			return outcome, fault.New(fault.StateDiskFull, "", subject,
-				"the disk with the data directory of "+node.String()+" is nearly full, so nothing was committed; "+
+				"the disk with the data directory of "+node.String()+" has too little space for the transaction, "+
+					"so nothing was committed; "+
 					"add space, or drop or truncate what has the most state_bytes in nervix.relations", nil)
 		case outcome.Verdict == writelog.Reserved:
 			deadline = osclock.After(commitWait)
