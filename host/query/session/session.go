@@ -75,6 +75,8 @@ type Service struct {
 	config Config
 	// writeBytes is the size of the changes in all open transactions.
 	writeBytes atomic.Int64
+	// spillBufferBytes is the memory of the transactions that spill because writeBytes is at its limit.
+	spillBufferBytes atomic.Int64
 	// writers maps the ident.Reference of each native transaction with writes to its *writer.
 	writers     sync.Map
 	nativeReads nativeReads

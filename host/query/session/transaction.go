@@ -50,6 +50,8 @@ type transaction struct {
 	replicated bool
 	// reservedBytes is its part of Service.writeBytes.
 	reservedBytes int64
+	// spillBufferBytes is its part of Service.spillBufferBytes.
+	spillBufferBytes int64
 	// definitions is the transaction of the control plane, or zero. queued has its statements.
 	definitions ident.Reference
 	queued      []string

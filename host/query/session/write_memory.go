@@ -21,28 +21,34 @@ const (
 )
 
 // reserveWrites raises the reservation of the transaction to a size in bytes. The only large transaction of
-// a node always succeeds, so a retry can make progress.
-func (s *session) reserveWrites(size int) error {
+// a node always succeeds, so a retry can make progress. Spilling transactions have a separate budget of the
+// same size, so that one bulk load cannot fail the other writers.
+func (s *session) reserveWrites(size int, spilling bool) error {
+	reserved, all := &s.txn.reservedBytes, &s.writeBytes
+	if spilling {
+		reserved, all = &s.txn.spillBufferBytes, &s.spillBufferBytes
+	}
 	wanted := int64(size)
-	if wanted <= max(s.txn.reservedBytes, smallWriteBytes) {
+	if wanted <= max(*reserved, smallWriteBytes) {
 		return nil
 	}
-	added := wanted - s.txn.reservedBytes
-	total := s.writeBytes.Add(added)
+	added := wanted - *reserved
+	total := all.Add(added)
 	limit := heap.Limit() / writeHeapShare
 	if total > max(limit, wanted) {
-		s.writeBytes.Add(-added)
+		all.Add(-added)
 		return query.NewError(fault.QueryMemory,
 			fmt.Sprintf("the open transactions on this node write more than %d MiB together", limit>>20),
 			"try again when others have ended, or use smaller transactions")
 	}
-	s.txn.reservedBytes = wanted
+	*reserved = wanted
 	return nil
 }
 
 func (s *session) releaseWrites() {
 	s.writeBytes.Add(-s.txn.reservedBytes)
-	s.txn.reservedBytes = 0
+	s.spillBufferBytes.Add(-s.txn.spillBufferBytes)
+	s.txn.reservedBytes, s.txn.spillBufferBytes = 0, 0
 }
 
 // withWriteLimits returns a call that charges its writes to the transaction.

@@ -64,7 +64,8 @@ func (c *copiedRows) size() int { return c.retainedBytes + c.rest.size() }
 func (c *copiedRows) addAll(columns []arrow.Array, n int) error {
 	record := newRecord(columns, n)
 	size := int(batch.Piece{Record: record}.Bytes())
-	if n < minRetainedRows || c.rest.size() > 0 || c.retainedBytes+size > c.rest.file.spillBytes/2 {
+	fits := !c.rest.file.active && c.retainedBytes+size <= c.rest.file.spillBytes/2
+	if n < minRetainedRows || c.rest.size() > 0 || !fits {
 		return c.rest.addAll(columns, n)
 	}
 	c.retainedBytes += size

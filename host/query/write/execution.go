@@ -40,7 +40,7 @@ type execution struct {
 	snapshot  query.Snapshot
 	epoch     epoch.Number
 	arguments query.Arguments
-	reserve   func(bytes int) error
+	reserve   func(bytes int, spilling bool) error
 	drawn     func(sequence string, last int64)
 	table     *table
 	// These fields continue those of the Transaction.

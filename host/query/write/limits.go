@@ -36,6 +36,9 @@ func (l limits) stages(size int) bool { return l.spillBytes != 0 && size > l.spi
 // blockBytes is the size of such a part, and of a write to the file.
 func (l limits) blockBytes() int { return l.memoryBytes() / 64 }
 
+// bufferBytes is what a transaction reserves for its blocks and hash tables if it spills early.
+func (l limits) bufferBytes() int { return l.memoryBytes() / 16 }
+
 // indexSlots is the size up to which the hash table of a spilled layer grows.
 func (l limits) indexSlots() int { return l.memoryBytes() / 4 / slotBytes }
 

@@ -23,8 +23,10 @@ type spillFile struct {
 	limits
 	// active is set once the data has outgrown the memory. Nothing is written before that.
 	active bool
-	file   *extsort.TempFile // nil before the first write
-	size   int64
+	// early means that it became active because other transactions had taken the memory.
+	early bool
+	file  *extsort.TempFile // nil before the first write
+	size  int64
 	// others counts the users after the first.
 	others atomic.Int32
 
@@ -35,13 +37,26 @@ type spillFile struct {
 func newSpillFile(call query.Call) *spillFile { return &spillFile{limits: limits{call.SpillBytes}} }
 
 // grow accounts for the size in bytes that the data has reached. reserve is query.Call.Reserve.
-func (f *spillFile) grow(size int, reserve func(int) error) error {
+func (f *spillFile) grow(size int, reserve func(int, bool) error) error {
 	f.active = f.active || size > f.memoryBytes()
 	err := cmp.Or(f.failure(), f.checkSize(size))
 	if err != nil || reserve == nil {
 		return err
 	}
-	return reserve(min(size, f.memoryBytes()))
+	if !f.early {
+		err = reserve(min(size, f.memoryBytes()), false)
+		if err == nil || f.spillBytes == 0 {
+			return err
+		}
+		f.active, f.early = true, true
+	}
+	return reserve(min(size, f.bufferBytes()), true)
+}
+
+// stages reports whether a transaction of some size goes to the log in parts. Otherwise all of it must
+// be in memory for the commit.
+func (f *spillFile) stages(size int) bool {
+	return f.limits.stages(size) || f.early && size > f.bufferBytes()
 }
 
 // write appends data, and returns its offset.

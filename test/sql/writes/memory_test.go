@@ -3,6 +3,7 @@
 package writes
 
 import (
+	"os"
 	"testing"
 
 	"github.com/nervix-go/nervix/test/kit/nodes"
@@ -12,17 +13,21 @@ import (
 func TestOpenTransactionsShareMemory(t *testing.T) {
 	const tenMegabytes = "INSERT INTO notes SELECT repeat('x', 10000) FROM range(1000)"
 	t.Setenv("GOMEMLIMIT", "256MiB")
+	dir := t.TempDir()
+	t.Setenv("TMPDIR", dir)
 	n := nodes.Start(t, nodes.Options{})
 	first := pgclient.CreateDatabase(t, n, "shared")
 	first.Run("CREATE TABLE notes (note TEXT)")
 	second := pgclient.Connect(t, pgclient.URL(n, "shared"))
 
 	first.Run("BEGIN; " + tenMegabytes)
+	second.Run(tenMegabytes) // spills, because the first has the memory
+	nodes.NoError(t, os.RemoveAll(dir))
 	second.ExpectError(tenMegabytes, "53200")
 	second.Run("INSERT INTO notes VALUES ('small')")
 	first.Run("ROLLBACK")
 	second.Run("BEGIN; " + tenMegabytes)
-	second.Expect("SELECT count(*) FROM notes", "1001")
+	second.Expect("SELECT count(*) FROM notes", "2001")
 
 	nodes.NoError(t, second.Close(t.Context()))
 	nodes.Eventually(t, "the memory of the closed session", func() bool {
