@@ -38,6 +38,7 @@ func (c *clause) requireAggregates() {
 func (c *clause) aggregate(e *ast.SQLExpr) *plan.Expr {
 	c.requireAggregates()
 	call := c.in("another aggregate", 0).writtenCall(e)
+	c.separateRandomOperands(&call)
 	if c.pivotFilter != nil && call.Filter != nil {
 		call.Filter = plan.And(c.pivotFilter, call.Filter)
 	}
@@ -112,6 +113,36 @@ func (c *clause) writtenCall(e *ast.SQLExpr) plan.Call {
 		call.Filter = c.condition(e.Filter)
 	}
 	return call
+}
+
+// separateRandomOperands moves each random operand of a call to its own column in PostgreSQL's
+// dialect. It is then evaluated once for each row, and no other call shares its value. A sort key that
+// repeats an argument has the value of that argument.
+func (c *clause) separateRandomOperands(call *plan.Call) {
+	if !c.Dialect.Postgres {
+		return
+	}
+	if scalar.IsRandom(call.Filter) {
+		call.Filter = c.deferValue("filter", call.Filter)
+	}
+	separate := func(value *plan.Expr) *plan.Expr {
+		if !scalar.IsRandom(value) {
+			return value
+		}
+		if call.Filter != nil { // it must not fail for the other rows
+			value = plan.Case(call.Filter, value, plan.Null(value.Type))
+		}
+		return c.deferValue("operand", value)
+	}
+	written := call.Args
+	call.Args = replaceAll(written, separate)
+	for i, key := range call.Order {
+		if arg := slices.IndexFunc(written, key.Value.Equal); arg >= 0 && scalar.IsRandom(key.Value) {
+			call.Order[i].Value = call.Args[arg]
+		} else {
+			call.Order[i].Value = separate(key.Value)
+		}
+	}
 }
 
 // plainOrder binds an ORDER BY in which numbers and names have their ordinary meaning.

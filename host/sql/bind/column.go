@@ -10,6 +10,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/sql/plan"
+	"github.com/nervix-go/nervix/host/sql/scalar"
 )
 
 // column resolves a dotted name: a column with or without its table, and then members.
@@ -197,8 +198,7 @@ func (c *clause) aliasIndex(name string) int {
 // it is large and later items could double it again. now() stays visible, so that conditions can expire rows.
 func (c *clause) alias(i int) *plan.Expr {
 	column := &c.selected[i]
-	random := column.value.Contains(func(part *plan.Expr) bool { return part.Volatile && part.Op != plan.OpNow })
-	if random || c.name == "SELECT" && column.value.Exceeds(maxInlinedTerms) {
+	if scalar.IsRandom(column.value) || c.name == "SELECT" && column.value.Exceeds(maxInlinedTerms) {
 		if c.keyIndex(column.value) < 0 {
 			column.value = c.deferValue(column.name, column.value)
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/sql/plan"
+	"github.com/nervix-go/nervix/host/sql/scalar"
 )
 
 // grouping collects the keys and aggregates of a SELECT.
@@ -165,6 +166,9 @@ func (c *clause) distinct(s *scope) {
 		return
 	}
 	c.RequireGroupable(s.values()...)
+	if c.Dialect.Postgres && slices.ContainsFunc(s.values(), scalar.IsRandom) { // equal calls are separate keys
+		c.materialize(s, scalar.IsRandom)
+	}
 	var g grouping
 	for _, value := range s.values() {
 		c.addKey(&g, value)

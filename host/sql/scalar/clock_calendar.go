@@ -63,7 +63,7 @@ func isCalendarClock(x *plan.Expr) bool {
 		_, unit := truncation(part)
 		return (unit != sqltime.NoPart || isDateDiff(part)) && part.ReadsClock()
 	}
-	return x.IsVolatile() && x.Contains(truncates) && !isRandom(x)
+	return x.IsVolatile() && x.Contains(truncates) && !IsRandom(x)
 }
 
 func isDateDiff(x *plan.Expr) bool {

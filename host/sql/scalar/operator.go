@@ -119,8 +119,8 @@ func (b *Builder) withOperand(x *plan.Expr, body func(x *plan.Expr) *plan.Expr) 
 	return body(x)
 }
 
-// isRandom reports whether x is volatile for another reason than now().
-func isRandom(x *plan.Expr) bool {
+// IsRandom reports whether x is volatile for another reason than now().
+func IsRandom(x *plan.Expr) bool {
 	return x.Contains(func(part *plan.Expr) bool { return part.Volatile && part.Op != plan.OpNow })
 }
 

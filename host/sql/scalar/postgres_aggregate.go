@@ -69,7 +69,7 @@ func (a aggregation) postgres() *plan.Expr {
 	case len(args) != f.arguments:
 		a.rejectPostgresCall(name, args)
 	}
-	if filter := a.written.Filter; filter != nil && isRandom(filter) { // each part would select other rows
+	if filter := a.written.Filter; filter != nil && IsRandom(filter) { // each part would select other rows
 		a.RejectInPostgres("a random FILTER", "select its condition in a subquery")
 	}
 	args[0] = a.PostgresUnify(args[0])[0]
@@ -117,7 +117,7 @@ func (a aggregation) pgDivisor(less int64) *plan.Expr {
 }
 
 func (a aggregation) pgAverage() *plan.Expr {
-	if x := a.written.Args[0]; isRandom(x) && (x.Type.Optional || a.written.Distinct) {
+	if x := a.written.Args[0]; IsRandom(x) && (x.Type.Optional || a.written.Distinct) {
 		// The count would see other values than the sum.
 		a.RejectInPostgres("the average of distinct or nullable random values", "select them in a subquery")
 	}
@@ -135,7 +135,7 @@ func (a aggregation) pgVariance() *plan.Expr {
 		return a.pgFiniteOnly(x, a.compute(a.written.Function, x))
 	}
 	x := a.pgCoerce(a.written.Args[0], "numeric")
-	if a.written.Distinct || isRandom(x) {
+	if a.written.Distinct || IsRandom(x) {
 		a.RejectInPostgres("the variance of distinct or random values", "select them in a subquery")
 	}
 	times := func(x, y *plan.Expr) *plan.Expr { return a.PostgresFunction("*", x, y) }
@@ -180,7 +180,7 @@ func (a aggregation) pgPercentile() *plan.Expr {
 		a.rejectPostgresCall(a.written.Function, []*plan.Expr{key.Value})
 	}
 	if isDiscrete {
-		if isRandom(key.Value) && key.Value.Type.Optional { // the count would see other nulls than the list
+		if IsRandom(key.Value) && key.Value.Type.Optional { // the count would see other nulls than the list
 			a.RejectInPostgres("percentile_disc of nullable random values", "select them in a subquery")
 		}
 		// PostgreSQL rounds the position up as a float. For 0.28 of 25 rows, quantile_disc takes another row.

@@ -10,8 +10,14 @@ import (
 )
 
 // clockHint names the uses of now() that follow the clock.
-const clockHint = "to follow the clock, compare a time with now() in WHERE, HAVING or FILTER, " +
-	"as in ts > now() - INTERVAL '1' HOUR or ts < now() - INTERVAL '1' SECOND"
+func (g *generator) clockHint() string {
+	hint := "to follow the clock, compare a time with now() in WHERE, HAVING or FILTER, " +
+		"as in ts > now() - INTERVAL '1' HOUR or ts < now() - INTERVAL '1' SECOND"
+	if g.env.Dialect.Postgres {
+		hint += "; days vary in length in a time zone other than UTC, so write '24 hours' instead of '1 day'"
+	}
+	return hint
+}
 
 // filter leaves its conditions to the next reader. Those that begin or cease to hold at a known time, such
 // as `ts > now() - interval`, get an expirer instead, which emits or retracts the row then.
@@ -46,7 +52,8 @@ func (g *generator) filter(n *plan.Filter, needed plan.ColumnSet) *stream {
 
 func (g *generator) warnTestedOnce(condition *plan.Expr) {
 	defer g.At(condition.Span)()
-	g.Warn(fault.SQLVolatile, "this condition is tested once, when a row arrives, and not again as time passes", clockHint)
+	g.Warn(fault.SQLVolatile, "this condition is tested once, when a row arrives, and not again as time passes",
+		g.clockHint())
 }
 
 // warnOfClock warns of the comparisons with the clock in the operands of a group or window function.

@@ -81,7 +81,7 @@ func (g *generator) rejectVolatile(e *plan.Expr) {
 	switch {
 	case e.Op == plan.OpNow:
 		what = cmp.Or(e.SQL, "now()")
-		hint = clockHint + "; for the time at which a row arrived, add a column AS now() to its table"
+		hint = g.clockHint() + "; for the time at which a row arrived, add a column AS now() to its table"
 	case e.Text == string(ast.LookupFunction):
 		what = "a lookup in a hash map"
 	}

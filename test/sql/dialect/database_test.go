@@ -95,3 +95,12 @@ func TestAdditionsToDuckDBDialect(t *testing.T) {
 	conn.ExpectError("SET statement_timeout = 1; "+fmt.Sprintf(endless, 1), "57014")
 	conn.ExpectError("CREATE VIEW v AS "+fmt.Sprintf(endless, 1), "0A000")
 }
+
+func TestHintForCalendarDaysInAZone(t *testing.T) {
+	conn := newPair(t).ours
+	conn.Run("SET TIME ZONE 'Europe/Berlin'; CREATE TABLE events (ts timestamptz)")
+	const view = "CREATE MATERIALIZED VIEW recent AS SELECT ts FROM events WHERE ts > now() - interval "
+	_, err := conn.Exec(t.Context(), view+"'1 day'")
+	nodes.Contains(t, fmt.Sprintf("%#v", err), "write '24 hours'")
+	conn.Run(view + "'24 hours'")
+}

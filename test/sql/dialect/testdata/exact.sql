@@ -74,10 +74,19 @@ SELECT f::text FROM sign_values ORDER BY 1
 SELECT id, sum(f)::text, sum(-f)::text, avg(f)::text FROM signs GROUP BY id ORDER BY id
 SELECT count(*) < 2400 FROM (SELECT sum(random() - 0.5) s FROM generate_series(1, 4000) i GROUP BY i) a WHERE s < 0
 SELECT avg(random() * 2) < 2, avg((random() * 9)::int) < 10 FROM signs
-!SELECT avg(10) FILTER (WHERE random() < 0.5) FROM signs
-!SELECT avg(f * random()) FROM signs
-!SELECT avg(DISTINCT (random() * 9)::int) FROM signs
-!SELECT percentile_disc(0.9) WITHIN GROUP (ORDER BY f * random()) FROM signs
+SELECT avg(10) FILTER (WHERE random() < 0.5) = 10, avg(CASE WHEN random() < 0.5 THEN 7 END) = 7 FROM generate_series(1, 400) i
+SELECT max(a) <= 11, min(a) >= 10 FROM (SELECT avg(DISTINCT 10 + random()::int) a FROM generate_series(1, 400) i GROUP BY i / 2) s
+SELECT count(a) FROM (SELECT percentile_disc(0.99) WITHIN GROUP (ORDER BY nullif(random()::int, 0)) a FROM generate_series(1, 400) i GROUP BY i % 9) s
+SELECT sum(random()) = sum(random()), min(gen_random_uuid()::text) = min(gen_random_uuid()::text) FROM generate_series(1, 400) i
+SELECT sum(i * i * i) FILTER (WHERE random() < 0.5) = sum(i * i * i) FILTER (WHERE random() < 0.5) FROM generate_series(1, 400) i
+SELECT array_agg(i ORDER BY random()) = array_agg(i ORDER BY random()), (array_agg(random() ORDER BY random()))[1] < 0.05 FROM generate_series(1, 400) i
+SELECT sum(random() / (i - 1)) FILTER (WHERE i > 1) > 0 FROM generate_series(1, 400) i
+SELECT DISTINCT min(random()) = max(random()) FROM generate_series(1, 400) i GROUP BY i
+SELECT DISTINCT sum(random()) OVER () = sum(random()) OVER () FROM generate_series(1, 400) i GROUP BY i % 9
+SELECT DISTINCT lag(random(), 0) OVER (ORDER BY i) = lag(random(), 0) OVER (ORDER BY i) FROM generate_series(1, 400) i
+SELECT bool_or(a = b) FROM (SELECT DISTINCT random() a, random() b FROM generate_series(1, 400) i) s
+SELECT bool_or(a = b) FROM (SELECT random() a, random() b FROM generate_series(1, 400) i GROUP BY 1, 2) s
+!SELECT random(), rank() OVER (ORDER BY random()) FROM signs
 CREATE TABLE visits (ts timestamptz, n int)
 INSERT INTO visits VALUES (now(), 4), ('2001-01-01', 2)
 CREATE VIEW recent_sum AS SELECT sum(n) FILTER (WHERE ts > now() - interval '1 hour') AS n FROM visits
