@@ -136,8 +136,9 @@ type Options struct {
 
 // Node is everything that a host runs. Several may run in one process.
 type Node struct {
-	stopPacing func() // ends budget.PaceCollector; set together with store
-	repairs    int    // how often this process has replaced a damaged store
+	stopPacing     func() // ends budget.PaceCollector; set together with store
+	unprotectStore func() // ends extsort.ProtectStore; set together with store
+	repairs        int    // how often this process has replaced a damaged store
 
 	options  Options
 	secrets  *supervise.Secrets
@@ -441,6 +442,7 @@ func (n *Node) Close() error {
 	}
 	if n.store != nil {
 		n.stopPacing()
+		n.unprotectStore()
 		n.noteDamage(n.store.Err())
 		errs = append(errs, n.withRemedy(n.store.Close()))
 	}

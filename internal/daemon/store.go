@@ -12,6 +12,7 @@ import (
 	"github.com/nervix-go/nervix/host/cluster/members"
 	"github.com/nervix-go/nervix/host/flow/budget"
 	"github.com/nervix-go/nervix/host/storage/datadir"
+	"github.com/nervix-go/nervix/host/storage/extsort"
 	"github.com/nervix-go/nervix/host/storage/state"
 )
 
@@ -80,6 +81,7 @@ func (n *Node) openVerifiedStore(ctx context.Context) error {
 		return err
 	}
 	n.store = store
+	n.unprotectStore = extsort.ProtectStore(path, store.CheckHeadroom)
 	return nil
 }
 

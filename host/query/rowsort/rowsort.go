@@ -14,7 +14,6 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
-	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/query"
 	"github.com/nervix-go/nervix/host/storage/extsort"
 	"github.com/nervix-go/nervix/host/storage/keyed/rowcodec"
@@ -97,6 +96,6 @@ func (s *Sorter) Next() (arrow.RecordBatch, error) {
 func (s *Sorter) Reset() { s.rows.Reset() }
 
 func fileError(err error) error {
-	return query.NewError(fault.QueryMemory, err.Error(),
+	return query.NewError(extsort.ErrorCode(err), err.Error(),
 		"select fewer rows, or give the node a writable TMPDIR with enough space")
 }

@@ -9,7 +9,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/query"
 	"github.com/nervix-go/nervix/host/storage/extsort"
 )
@@ -102,7 +101,7 @@ func (f *spillFile) failure() error {
 	if f.err == nil {
 		return nil
 	}
-	return query.NewError(fault.QueryMemory,
+	return query.NewError(extsort.ErrorCode(f.err),
 		"the transaction does not fit in memory, and its temporary file has failed: "+f.err.Error(),
 		"give the node a writable TMPDIR with enough space, or use smaller transactions")
 }
