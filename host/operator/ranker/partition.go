@@ -160,6 +160,9 @@ func (m *partitionStore) Finish(s *stateful.Step) {
 	m.machine.Finish(s)
 }
 
+// FrameBytes returns the memory that the page keeps between steps; see stateful.Transient.
+func (m *partitionStore) FrameBytes() int { return m.page.size() }
+
 func (m *partitionStore) savePartition(s *stateful.Step) {
 	m.value = m.current.append(m.value[:0])
 	s.State.Put(m.current.branch, partitions, m.current.key, m.value)

@@ -3,6 +3,7 @@
 package stateful
 
 import (
+	"cmp"
 	"errors"
 	"math"
 	"slices"
@@ -16,8 +17,8 @@ import (
 	"github.com/nervix-go/nervix/host/storage/keyed"
 )
 
-// Transient runs one unbranched Machine over a finite input, with its state only in memory. The watermark
-// does not move before the input ends, so no row is late. It is not safe for concurrent use.
+// Transient runs one unbranched Machine over a finite input. The watermark does not move
+// before the input ends, so no row is late. It is not safe for concurrent use.
 type Transient struct {
 	driver
 	// input has the rows that are not applied yet. Its Batch is nil if there are none.
@@ -29,12 +30,16 @@ type Transient struct {
 }
 
 // NewTransient returns a Transient without any input. It evaluates the machine's programs on bench.
-func NewTransient(plan *model.Node, spec Spec, bench *runtime.Workbench, now vtime.Logical) (*Transient, error) {
+// The state spills to log, which must be empty, or stays in memory if that is nil. The caller must
+// check log for write errors after each step, and close it.
+func NewTransient(
+	plan *model.Node, spec Spec, log keyed.Log, bench *runtime.Workbench, now vtime.Logical,
+) (*Transient, error) {
 	t := &Transient{ended: make([]bool, len(plan.Inputs))}
 	t.setSpec(&spec)
 	layouts := make([]keyed.Layout, tableCount)
 	copy(layouts, t.machine.Layouts())
-	state, err := keyed.Load(keyed.Config{Layouts: layouts})
+	state, err := keyed.Load(keyed.Config{Layouts: layouts, Log: log})
 	if err != nil {
 		return nil, err
 	}
@@ -57,8 +62,16 @@ func (t *Transient) Offer(input int, rows arrow.RecordBatch) {
 // End declares that an input has no more rows. Step must have returned nil since the last Offer.
 func (t *Transient) End(input int) { t.ended[input] = true }
 
-// Memory returns the size of the state in bytes.
+// Memory returns the bytes of the state that are in memory.
 func (t *Transient) Memory() int64 { return t.state.Stats().Memory }
+
+// FrameBytes returns the size of the rows that a window function has copied out of the state.
+func (t *Transient) FrameBytes() int64 {
+	if machine, ok := t.machine.(interface{ FrameBytes() int }); ok {
+		return int64(machine.FrameBytes())
+	}
+	return 0
+}
 
 // Violated reports whether a row has failed the assertion of Spec.Violation.
 func (t *Transient) Violated() bool {
@@ -80,7 +93,7 @@ func (t *Transient) Step() (*Step, error) {
 	defer s.Bench.End()
 	s.Bench.BeginRows(0, nil, s.Now)
 	if !t.work(s) {
-		return nil, nil
+		return nil, t.state.Err()
 	}
 	t.machine.Finish(s)
 	t.storeMarks(0)
@@ -90,7 +103,7 @@ func (t *Transient) Step() (*Step, error) {
 	if t.state.Growth() >= transientCommitBytes || t.state.CommitDue() {
 		t.state.Commit(func(error) {}) // without a log, this only frees replaced entries
 	}
-	return s, s.Err
+	return s, cmp.Or(t.state.Err(), s.Err)
 }
 
 // transientCommitBytes bounds the replaced entries that Transient.Memory counts.

@@ -18,16 +18,10 @@ import (
 )
 
 // An aggregator without GROUP BY cannot be partitioned. If it runs out of memory, the next attempt
-// sorts the operands of count(DISTINCT) on disk instead. Its machine counts all values, and the
-// numbers of distinct ones replace those results.
+// sorts the operands of count(DISTINCT) on disk, which is faster than a stateLog. Its machine counts
+// all values, and the numbers of distinct ones replace those results.
 
 func isDistinctCount(a model.Accumulator) bool { return a.Kind == model.ValueCount && a.Distinct }
-
-// countsDistinct reports whether the operator computes a count(DISTINCT).
-func (p *operatorPlan) countsDistinct() bool {
-	plan := model.PlanOf[model.Aggregator](p.node)
-	return plan != nil && slices.ContainsFunc(plan.Accumulators, isDistinctCount)
-}
 
 // A distinctCounter counts the different values of one input field.
 type distinctCounter struct {

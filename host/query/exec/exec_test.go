@@ -342,6 +342,8 @@ func TestMemoryLimit(t *testing.T) {
 	} {
 		s.expect(text, want)
 	}
+	s.expectError("SELECT mad(id) FROM large", fault.QueryMemory)
+	t.Setenv("TMPDIR", t.TempDir()+"/missing")
 	for _, text := range []string{
 		"SELECT list(s) FROM large",
 		"SELECT * FROM large a JOIN large b ON a.s < b.s",

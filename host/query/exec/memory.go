@@ -18,6 +18,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/heap"
 	"github.com/nervix-go/nervix/host/operator/runtime"
 	"github.com/nervix-go/nervix/host/query"
+	"github.com/nervix-go/nervix/host/storage/extsort"
 )
 
 const (
@@ -93,12 +94,17 @@ func (r *run) reserveDisk(bytes int64) error {
 		"select fewer rows or columns, and check the conditions of joins")
 }
 
+func (r *run) releaseDisk(bytes int64) {
+	r.spilledBytes -= bytes
+	r.plan.executor.spilled.Add(-bytes)
+}
+
 // spillError converts an error of a temporary file. It returns nil and io.EOF unchanged.
 func spillError(err error) error {
 	if err == nil || err == io.EOF {
 		return err
 	}
-	return query.NewError(fault.QueryMemory, "the query does not fit in memory: "+err.Error(),
+	return query.NewError(extsort.ErrorCode(err), "the query does not fit in memory: "+err.Error(),
 		"select fewer rows, raise --query-memory, or give the node a writable TMPDIR with enough space")
 }
 

@@ -6,8 +6,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"io"
-	"maps"
 	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -26,6 +24,7 @@ import (
 	"github.com/nervix-go/nervix/host/operator/stateful"
 	"github.com/nervix-go/nervix/host/query"
 	"github.com/nervix-go/nervix/host/sql/sqlapi"
+	"github.com/nervix-go/nervix/host/storage/keyed"
 	"github.com/nervix-go/nervix/host/storage/keyed/rowcodec"
 )
 
@@ -33,10 +32,12 @@ import (
 type operatorPlan struct {
 	node *model.Node
 	spec stateful.Spec
+	// storesRows means that its state can grow with its input.
+	storesRows bool
 }
 
 func newOperatorPlan(node *model.Node) *operatorPlan {
-	p := &operatorPlan{node: node}
+	p := &operatorPlan{node: node, storesRows: true}
 	switch node.Ref.Kind {
 	case ident.KindAggregator:
 		p.spec = aggregator.Spec(model.PlanOf[model.Aggregator](node))
@@ -46,13 +47,14 @@ func newOperatorPlan(node *model.Node) *operatorPlan {
 		p.spec = ranker.Spec(model.PlanOf[model.Ranker](node))
 	default: // the compiler generates no other kind for a query
 		p.spec = expander.Spec(model.PlanOf[model.Expander](node))
+		p.storesRows = false
 	}
 	return p
 }
 
 // withAggregator returns a plan whose machine computes a variant of the same aggregator.
 func (p *operatorPlan) withAggregator(variant *model.Aggregator) *operatorPlan {
-	return &operatorPlan{node: p.node, spec: aggregator.Spec(variant)}
+	return &operatorPlan{node: p.node, spec: aggregator.Spec(variant), storesRows: true}
 }
 
 // An operatorCursor feeds a machine one whole input after the other, and returns its final results.
@@ -64,6 +66,8 @@ type operatorCursor struct {
 	stage  *sqlapi.Stage
 	plan   *operatorPlan
 	inputs []cursor
+	// log is nil unless the operator has run out of memory in an earlier attempt.
+	log *stateLog
 
 	// machine is nil before the first call of next, and again when it has finished. remainder is set then.
 	machine   *stateful.Transient
@@ -127,7 +131,12 @@ func (c *operatorCursor) start() (err error) {
 		}
 		c.unread = []int{stored, 1 - stored}
 	}
-	c.machine, err = stateful.NewTransient(c.plan.node, c.plan.spec, c.run.bench(), c.run.now)
+	var log keyed.Log
+	if c.log != nil {
+		log = c.log
+		c.run.cleanups = append(c.run.cleanups, log.Close)
+	}
+	c.machine, err = stateful.NewTransient(c.plan.node, c.plan.spec, log, c.run.bench(), c.run.now)
 	return cmp.Or(err, c.run.reserve(c.plan.spec.EntryBytes))
 }
 
@@ -137,6 +146,8 @@ func (c *operatorCursor) advance() error {
 	switch {
 	case c.run.ctx.Err() != nil:
 		return context.Cause(c.run.ctx)
+	case c.log != nil && c.log.err != nil:
+		return c.log.err
 	case errors.Is(err, stateful.ErrStepTooLarge):
 		return query.NewError(fault.QueryMemory, err.Error(), "use smaller groups or frames, or give the node more memory")
 	case err != nil:
@@ -145,6 +156,9 @@ func (c *operatorCursor) advance() error {
 		return c.accept(step)
 	case len(c.unread) == 0:
 		c.machine = nil
+		if c.log != nil {
+			c.log.Close()
+		}
 		c.run.release(c.stateBytes + c.resultBytes + c.plan.spec.EntryBytes)
 		c.run.queued -= c.resultBytes
 		c.stateBytes, c.resultBytes = 0, 0
@@ -190,6 +204,9 @@ func (c *operatorCursor) accept(step *stateful.Step) error {
 		for _, column := range slices.Concat(result.Columns[:]...) {
 			queued += int64(batch.ValueBytes(column.Data(), 0, column.Len()))
 		}
+	}
+	if c.log != nil { // these cannot spill, so they too count only toward the limit of the node
+		queued += c.log.memory() + c.machine.FrameBytes()
 	}
 	c.resultBytes += queued
 	c.run.queued += queued
@@ -237,58 +254,12 @@ func (c *operatorCursor) route(result *stateful.Result) (arrow.RecordBatch, erro
 		row = encoder.AppendRow(row[:0], i)
 		growth += c.withheld.add(row, weight)
 	}
-	if err := c.run.reserve(growth); err != nil || final == nil {
+	err := c.run.reserve(growth)
+	if err == nil && c.log != nil && c.withheld.bytes > c.run.partitionBytes() {
+		err = c.withheld.spill(c.run)
+	}
+	if err != nil || final == nil {
 		return nil, err
 	}
 	return takeRows(rows, final), nil
-}
-
-// mapEntryBytes estimates what an entry of a map takes beside the bytes of its key.
-const mapEntryBytes = 64
-
-// A multiset counts encoded rows. The zero value is empty.
-type multiset struct {
-	counts map[string]int64
-	bytes  int64
-}
-
-// add changes the count of a row, and returns by how many bytes the multiset has grown.
-func (m *multiset) add(row []byte, weight int64) (growth int64) {
-	if m.counts == nil {
-		m.counts = map[string]int64{}
-	}
-	before := len(m.counts)
-	if count := m.counts[string(row)] + weight; count != 0 {
-		m.counts[string(row)] = count
-	} else {
-		delete(m.counts, string(row))
-	}
-	growth = int64((len(m.counts) - before) * (len(row) + mapEntryBytes))
-	m.bytes += growth
-	return growth
-}
-
-// drain returns a cursor that removes the rows, in an order that does not differ between runs.
-func (m *multiset) drain(r *run, schema *arrow.Schema) (cursor, error) {
-	for _, count := range m.counts {
-		if count < 0 {
-			return nil, internalError("an operator has retracted a final result")
-		}
-	}
-	rows := slices.Sorted(maps.Keys(m.counts))
-	var row []byte
-	var copies int64
-	return decoded(schema, func() ([]byte, error) {
-		if copies == 0 {
-			if len(rows) == 0 {
-				m.counts = nil
-				return nil, io.EOF
-			}
-			row, copies = append(row[:0], rows[0]...), m.counts[rows[0]]
-			r.release(-m.add(row, -copies))
-			rows[0], rows = "", rows[1:]
-		}
-		copies--
-		return row, nil
-	}), nil
 }

@@ -19,9 +19,10 @@ import (
 	"github.com/nervix-go/nervix/host/storage/keyed/rowcodec"
 )
 
-// The state of a machine cannot move to disk. Instead, a query that runs out of memory before its
-// first result starts again over the same snapshot, with its largest operator partitioned. A query
-// that fits in memory thus pays nothing, and one that does not restarts at most once for each operator.
+// A query that runs out of memory before its first result starts again over the same snapshot, with
+// its largest operator partitioned. If a single key is still too large, its machine spills to a
+// stateLog. A query that fits in memory thus pays nothing, and one that does not restarts at most once
+// for each operator.
 
 const (
 	// A partition, and the buffer of each input, takes this fraction of the query's memory, up to a limit.
@@ -93,10 +94,10 @@ func (p *operatorPlan) keyFields() []int {
 	return nil
 }
 
-// hasKey reports whether the operator divides its rows by a key, and treats each key independently.
-func (p *operatorPlan) hasKey() bool {
-	join := model.PlanOf[model.Joiner](p.node)
-	return join != nil && len(join.Index) > 0 || len(p.keyFields()) > 0
+// hasOneGroup reports whether the operator is an aggregator without a key, which has a result even
+// without input.
+func (p *operatorPlan) hasOneGroup() bool {
+	return model.PlanOf[model.Aggregator](p.node) != nil && len(p.keyFields()) == 0
 }
 
 // A partitionedCursor computes an operator whose state does not fit in memory. It sorts the inputs
@@ -143,6 +144,9 @@ func (r *run) partitionBytes() int64 {
 func (c *partitionedCursor) sortInputs() error {
 	for i, input := range c.inputs {
 		sorted := &hashedRows{run: c.run, schema: c.stage.Inputs[i].Schema.Arrow()}
+		if ranker := c.plan.sortedRanker(); ranker != nil {
+			sorted.order = newRankOrder(ranker)
+		}
 		sorted.sorter.Limit = int(c.run.partitionBytes())
 		c.run.cleanups = append(c.run.cleanups, sorted.sorter.Reset)
 		c.sorted = append(c.sorted, sorted)
@@ -209,6 +213,7 @@ func matchesNothing(join *model.Joiner, keys []arrow.Array, row int) bool {
 func (c *partitionedCursor) nextPartition() *operatorCursor {
 	partition := &operatorCursor{
 		run: c.run, stage: c.stage, plan: c.plan, inputs: make([]cursor, len(c.sorted)), unread: c.order,
+		log: c.run.newStateLog(c.plan),
 	}
 	stored := c.sorted[c.order[0]]
 	lastHash := stored.hash
@@ -230,6 +235,8 @@ type hashedRows struct {
 	run    *run
 	schema *arrow.Schema
 	sorter extsort.Sorter
+	// order, unless it is nil, takes precedence over arrival. A ranker then reads its state sequentially.
+	order *rankOrder
 	// count and bytes describe all rows. reserved is the part of run.held that stands for the sorter.
 	count, bytes, reserved int64
 
@@ -261,17 +268,23 @@ func (h *hashedRows) load(input cursor, hashKeys func(arrow.RecordBatch) []uint6
 func (h *hashedRows) add(rows arrow.RecordBatch, hashes []uint64) error {
 	var encoder rowcodec.Encoder
 	encoder.Reset(rows.Columns())
-	var data []byte
+	if h.order != nil {
+		h.order.reset(rows)
+	}
+	var key, data []byte
 	before := h.bytes
 	for row, hash := range hashes {
 		data = binary.BigEndian.AppendUint64(data[:0], hash)
 		data = binary.BigEndian.AppendUint64(data, uint64(h.count))
 		data = encoder.AppendRow(data, row)
-		if err := h.sorter.Add(nil, data); err != nil {
+		if h.order != nil {
+			key = h.order.append(binary.BigEndian.AppendUint64(key[:0], hash), row)
+		}
+		if err := h.sorter.Add(key, data); err != nil {
 			return spillError(err)
 		}
 		h.count++
-		h.bytes += int64(len(data))
+		h.bytes += int64(len(key) + len(data))
 	}
 	if err := h.run.reserveDisk(h.bytes - before); err != nil {
 		return err

@@ -76,7 +76,7 @@ type attempt struct {
 	outOfMemory bool
 	// activeSort is the sorter that spills if memory runs out, or nil.
 	activeSort *sorter
-	// partitionable lists the operators that have a key and run in memory.
+	// partitionable lists the operators that run in memory and could spill.
 	partitionable []*operatorCursor
 	// cleanups close the temporary files, whose total size is spilledBytes.
 	cleanups     []func()
@@ -270,13 +270,17 @@ func (r *run) newStageCursor(stage *sqlapi.Stage) cursor {
 	}
 	plan := r.plan.operators[stage]
 	spills := slices.Contains(r.partitioned, stage)
-	if spills && plan.hasKey() {
+	if top := plan.sortedRanker(); top != nil && top.Limit > 0 && (spills || top.Limit > maxMachineLimit) {
+		return r.sortedTop(stage, inputs)
+	}
+	if spills && !plan.hasOneGroup() {
 		return &partitionedCursor{run: r, stage: stage, plan: plan, inputs: inputs}
 	}
 	operator := &operatorCursor{run: r, stage: stage, plan: plan, inputs: inputs}
 	if spills {
+		operator.log = r.newStateLog(plan)
 		operator.countDistinctOnDisk()
-	} else if plan.hasKey() || plan.countsDistinct() {
+	} else if plan.storesRows {
 		r.partitionable = append(r.partitionable, operator)
 	}
 	return operator

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/storage/extsort"
 	"github.com/nervix-go/nervix/test/kit/require"
 )
 
@@ -37,6 +38,15 @@ func TestSpilledQueriesMatch(t *testing.T) {
 			"ON CASE WHEN a.k = 0 THEN a.id END = CASE WHEN b.k = 0 THEN b.id END",
 		"WITH c AS (SELECT id, repeat(max(s), 5) AS s FROM large GROUP BY id) " +
 			"SELECT count(*), max(s) FROM c WHERE s > (SELECT min(s) FROM c)",
+		// These have no key, or one key with most of the rows.
+		"SELECT count(*), sum(id), max(s) FROM (FROM large ORDER BY k DESC LIMIT 40100 OFFSET 7)",
+		"SELECT sum(id * n), max(s) FROM (SELECT *, rank() OVER (PARTITION BY k = 0 ORDER BY k) n FROM large) WHERE n < 40000",
+		"SELECT sum(id * n), max(s) FROM (SELECT *, dense_rank() OVER (ORDER BY k) n FROM large) WHERE n < 90",
+		"SELECT sum(DISTINCT id % 40000), avg(DISTINCT id), median(id), quantile_disc(s, 0.9) FROM large",
+		"SELECT k = 0 AS g, count(DISTINCT s), md5(string_agg(s ORDER BY id)) FROM large GROUP BY g ORDER BY g",
+		"SELECT id, lag(s) OVER (ORDER BY s) FROM large ORDER BY id",
+		"SELECT sum(id * n), max(s) FROM (SELECT *, sum(k) OVER (PARTITION BY k = 0 ORDER BY s) n FROM large)",
+		"SELECT count(*), count(a.s), count(b.s) FROM large a FULL JOIN large b ON a.id // 49000 = b.id AND a.k > 9",
 		// The restart must not repeat the rows that the client has.
 		"SELECT name FROM customers UNION ALL SELECT max(s) FROM (SELECT DISTINCT s FROM large)",
 	} {
@@ -64,4 +74,16 @@ func TestReplySpills(t *testing.T) {
 	reply, err := s.prepare("SELECT count(*) FROM (SELECT DISTINCT s FROM large)").Reply(t.Context(), s.Snapshot, nil)
 	require.NoError(t, err)
 	require.Equal(t, string(reply.Listed[0].Payload), `{"count":50000}`)
+}
+
+func TestSpillLeavesRoomForTheStore(t *testing.T) {
+	s := newShop(t)
+	s.executor.MemoryLimit = spillLimit
+	full := func(int) error { return os.ErrInvalid }
+	defer extsort.ProtectStore(os.DevNull, full)() // another file system
+	s.expect("SELECT count(DISTINCT s) FROM large", "50000")
+
+	defer extsort.ProtectStore(os.TempDir(), full)()
+	s.expectError("SELECT count(DISTINCT s) FROM large", fault.StateDiskFull)
+	s.expectError("SELECT median(s) FROM large", fault.StateDiskFull)
 }

@@ -169,6 +169,7 @@ var edges = []edge{
 	{"host/query/exec", "host/query", "it reads snapshots, and the literals of PostgreSQL"},
 	{"host/query/write", "host/storage/extsort", "large transactions spill to disk"},
 	{"host/query/exec", "host/storage/extsort", "queries spill to disk"},
+	{"host/query/exec", "host/storage/segment", "the state of its machines spills in that format"},
 	{"host/query/exec", "host/operator", "queries run the machines of views"},
 	{"host/query/exec", "host/flow/budget", "its expressions are metered"},
 	{"host/query/exec", "host/observe/describe", "replies have rows as JSON"},

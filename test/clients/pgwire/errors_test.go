@@ -59,7 +59,7 @@ func TestSQLStates(t *testing.T) {
 		{"55000", "INSERT INTO sourced VALUES (1)"},
 		{"55000", "SELECT * FROM pairs"},
 		{"57014", "SET statement_timeout = 50; SUBSCRIBE v"},
-		{"53200", "SELECT lag(repeat('x', 1000) || i) OVER (ORDER BY i) FROM generate_series(1, 50000) g(i)"},
+		{"53200", "WITH RECURSIVE r(s) AS (SELECT repeat('x', 100000) UNION ALL FROM r) SELECT count(*) FROM r"},
 	} {
 		c.ExpectError(e.sql, e.state)
 		c.Run("ROLLBACK")
