@@ -45,12 +45,12 @@ func (ld *Leader) followDisks(ctx context.Context, name ident.Domain) {
 		if d == nil || !state.Upgraded() {
 			continue
 		}
-		sizes := ld.cfg.ViewsOutOfSpace(ctx, d)
-		if len(sizes) == 0 {
+		growth := ld.cfg.ViewsOutOfSpace(ctx, d)
+		if len(growth) == 0 {
 			continue
 		}
 		at, _ := ld.preflight.Read(d) // as in pendingViews
-		view, step := planDiscard(at, sizes)
+		view, step := planDiscard(at, growth)
 		if view == "" {
 			continue
 		}
@@ -67,13 +67,13 @@ func (ld *Leader) followDisks(ctx context.Context, name ident.Domain) {
 	}
 }
 
-// planDiscard chooses the largest of some views whose state can be discarded, or returns "". A view that is
-// being changed loses only its pending generation.
-func planDiscard(at planner.Domain, sizes map[ident.Name]int64) (chosen ident.Name, step planner.Step) {
+// planDiscard chooses the view that has grown most among those whose state can be discarded, or
+// returns "". A view that is being changed loses only its pending generation.
+func planDiscard(at planner.Domain, growth map[ident.Name]int64) (chosen ident.Name, step planner.Step) {
 	for view := range at.Catalog.OfKind(ident.KindView) {
 		name := view.DefName()
-		bytes, outOfSpace := sizes[name]
-		if !outOfSpace || chosen != "" && bytes <= sizes[chosen] {
+		bytes, outOfSpace := growth[name]
+		if !outOfSpace || chosen != "" && bytes <= growth[chosen] {
 			continue
 		}
 		var planned planner.Step

@@ -8,6 +8,8 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/operator/expander"
+	"github.com/nervix-go/nervix/host/operator/joiner"
 )
 
 // mayLag reports whether the operator may fall behind, so that the writers of its epoch group need not wait for it.
@@ -47,8 +49,8 @@ func isLookup(plan *model.Node) bool {
 	return plan.Ref.Kind == ident.KindJoiner && model.PlanOf[model.Joiner](plan).Current
 }
 
-// lookupInputs returns the nearest operators above the table of a lookup that the epochs of writers drain.
-func (g *grouping) lookupInputs(lookup *model.Node) (names []ident.Name) {
+// producers returns the nearest operators above an input that the epochs of writers drain.
+func (g *grouping) producers(input model.Input) (names []ident.Name) {
 	isMember := func(n *model.Node) bool { return g.has(n) && holdsRows(n) }
 	untilMember := func(n *model.Node) []ident.Name {
 		if isMember(n) {
@@ -56,24 +58,46 @@ func (g *grouping) lookupInputs(lookup *model.Node) (names []ident.Name) {
 		}
 		return outline.InputsOf(n)
 	}
-	for _, input := range lookup.Inputs {
-		if input.Side != model.Right {
-			continue
-		}
-		for _, n := range outline.Reachable(g.whole.Writers[input.Relay.Ref.Name], g.whole.Writers, untilMember) {
-			if isMember(n) && g.sharesWriteLog(n) {
-				names = append(names, n.Ref.Name)
-			}
+	for _, n := range outline.Reachable(g.whole.Writers[input.Relay.Ref.Name], g.whole.Writers, untilMember) {
+		if isMember(n) && g.sharesWriteLog(n) {
+			names = append(names, n.Ref.Name)
 		}
 	}
 	return names
 }
 
-// describeLagReaders adds the lookups and pending generations to the group of the writers. The shards of lookups
-// outside the group become its observers.
+// lookupInputs returns the producers of the table of a lookup.
+func (g *grouping) lookupInputs(lookup *model.Node) (names []ident.Name) {
+	for _, input := range lookup.Inputs {
+		if input.Side == model.Right {
+			names = append(names, g.producers(input)...)
+		}
+	}
+	return names
+}
+
+// defersInputs reports whether an operator is a join or union that can queue its input.
+func defersInputs(plan *model.Node) bool {
+	switch plan.Ref.Kind {
+	case ident.KindJoiner:
+		return joiner.Spec(model.PlanOf[model.Joiner](plan)).Commutes
+	case ident.KindExpander:
+		return len(plan.Inputs) > 1 && expander.Spec(model.PlanOf[model.Expander](plan)).Commutes
+	}
+	return false
+}
+
+// describeLagReaders adds the lookups, joins, unions and pending generations to the group of the writers.
+// The shards of lookups outside the group become its observers.
 func (g *grouping) describeLagReaders(group *epoch.Group) {
 	group.Rebuilding, group.LookupInputs = make(map[ident.Name]bool), make(map[ident.Name]bool)
+	group.DeferrableInputs = make(map[ident.Name][][]ident.Name)
 	for _, plan := range g.whole.Plans {
+		if defersInputs(plan) {
+			for _, input := range plan.Inputs {
+				group.DeferrableInputs[plan.Ref.Name] = append(group.DeferrableInputs[plan.Ref.Name], g.producers(input))
+			}
+		}
 		if ast.IsPending(plan.Definition) {
 			group.Rebuilding[plan.Ref.Name] = true
 		}

@@ -28,8 +28,8 @@ func (s site) inDiscardedView() bool {
 	return !ast.IsPending(s.plan.Definition) && generations.IsDiscarded(definitions.Find(definitions.Declared(s.ref)))
 }
 
-// ViewsOutOfSpace returns the views whose newest generation lags on a nearly full disk, with the bytes of its
-// state there. It omits the nodes that do not respond.
+// ViewsOutOfSpace returns the views whose newest generation lags on a nearly full disk, with the bytes by
+// which its state there has grown during the lag. It omits the nodes that do not respond.
 func (e *Engine) ViewsOutOfSpace(ctx context.Context, d *registry.Domain) map[ident.Name]int64 {
 	owners, all := make(map[ident.Node]bool), make(map[ident.Name]int64)
 	for _, shard := range d.Shards() {
@@ -48,7 +48,7 @@ func (e *Engine) answerOutOfSpace(_ context.Context, domain ident.Domain) (map[i
 	if !e.diskLow() {
 		return nil, nil
 	}
-	sizes, stopped := make(map[ident.Name]int64), make(map[ident.Name]int64)
+	growth, stopped := make(map[ident.Name]int64), make(map[ident.Name]int64)
 	for _, x := range e.executionsOf(domain) {
 		t := x.current()
 		definitions := t.graph.Catalog()
@@ -58,14 +58,14 @@ func (e *Engine) answerOutOfSpace(_ context.Context, domain ident.Domain) (map[i
 			if c.keyed() == nil || view.Kind != ident.KindView || ast.IsPending(definitions.Find(c.ref)) != changing {
 				continue
 			}
-			sizes[view.Name] += c.keyed().Observe().Bytes
+			growth[view.Name] += c.keyed().GrowthBytes()
 			if c.keyed().OutOfSpace() {
 				stopped[view.Name] = 0
 			}
 		}
 	}
 	for view := range stopped {
-		stopped[view] = sizes[view]
+		stopped[view] = growth[view]
 	}
 	return stopped, nil
 }

@@ -78,7 +78,7 @@ func NewCoordinator(g *Group, records map[ident.Name]Record, round uint64) *Coor
 		state:   State{Round: round, Epoch: 1}, reopen: true,
 		targets: targetSet{
 			revisions: make(map[ident.Name]Revision), reached: make(map[ident.Name]TargetID),
-			dependents: make(map[ident.Name]*dependents),
+			incomplete: make(map[ident.Name]bool), missed: make(map[ident.Name]bool),
 		},
 	}
 	for name, op := range g.Operators {
@@ -222,6 +222,7 @@ func (c *Coordinator) recover(now vtime.Mono) {
 	if c.reopen {
 		c.reopen, c.recovered = false, true
 		c.state.Stalled, c.state.Targets = nil, nil
+		c.targets.active = nil
 		c.open(now)
 		c.setPending(now)
 	}
@@ -353,6 +354,7 @@ func (c *Coordinator) stepShut(now vtime.Mono) {
 	c.loading = nil
 	clear(c.targets.revisions)
 	clear(c.targets.reached)
+	clear(c.targets.incomplete)
 	c.omitStalled()
 	c.addLoading()
 	c.state.Level = c.nextLevel()
@@ -388,6 +390,9 @@ func (c *Coordinator) addLoading() {
 	for s := range c.answers {
 		if len(s.Loading) > 0 {
 			c.omit(s.Loading)
+		}
+		for name := range s.Loading {
+			c.targets.incomplete[name] = true
 		}
 	}
 }

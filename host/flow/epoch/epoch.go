@@ -74,9 +74,13 @@ type State struct {
 	Throttled map[ident.Name]Delay `json:",omitempty"`
 	// Stalled has the gates for which no round waits, because they could not shut.
 	Stalled map[ident.Name]Stall `json:",omitempty"`
-	// Targets has the lagging operators whose views advance without them rejoining. One with a TargetID defers
-	// all input from the moment that it sees that. One with zero should rejoin if a ShortRevision suffices.
+	// Targets has the lagging operators whose views advance without them rejoining, and their readers.
+	// One with a TargetID defers input from the moment that it sees that. One with zero should rejoin
+	// if a ShortRevision suffices. Neither takes input after its level of a drain, even if it is omitted.
 	Targets map[ident.Name]TargetID `json:",omitempty"`
+	// DeferredInputs has the indexes of the inputs that each of those readers defers. An operator
+	// without an entry defers all.
+	DeferredInputs map[ident.Name][]int `json:",omitempty"`
 	// Backlogged means that a member has recently reported a backlog. Background work then slows down.
 	Backlogged bool `json:",omitempty"`
 	// Views has the result tables of the group that differ from Common, by the name of the operator. Common

@@ -35,6 +35,9 @@ type Group struct {
 	// Rebuilding has the operators of pending generations, and LookupInputs those whose rows a lookup join reads.
 	// Neither a switch nor a lookup can use the rows of a target. Both are empty without a write log.
 	Rebuilding, LookupInputs map[ident.Name]bool
+	// DeferrableInputs has the joins and unions that follow State.DeferredInputs, with the nearest
+	// operators above each of their inputs. It is empty without a write log.
+	DeferrableInputs map[ident.Name][][]ident.Name
 	// SharesRecord lets one record stand for all tables that are up to date, so that the cost of an epoch does
 	// not grow with their number. It needs all nodes to be upgraded. Only the coordinator reads it.
 	SharesRecord bool
@@ -117,7 +120,7 @@ type Summary struct {
 	Time int64 `json:",omitempty"`
 	// Cut has the furthest positions of the gates.
 	Cut Cut `json:",omitempty"`
-	// Loading has the nearest operators downstream of what is loading.
+	// Loading has the nearest operators downstream of what is loading, apart from Revisions.
 	Loading map[ident.Name]Delay `json:",omitempty"`
 	// LagReasons has each Report.LagReason, with the title of its operator.
 	LagReasons map[ident.Name]string `json:",omitempty"`

@@ -12,8 +12,10 @@ import (
 // An operator that revises many results for each commit cannot catch up while writers continue. So it gets a
 // target: the epoch that was just published. It finishes exactly the input up to that, and defers the rest.
 //
-// The first epoch that finds it at its target drains the operators that depend on it alone. Their tables are
-// published under that epoch's number, but have the rows of the target, and so remain lagging.
+// Joins and unions downstream do the same with their other inputs. Operators that share a reader
+// get the same target. The first epoch that finds them all there drains the operators behind them.
+// Their tables are published under that epoch's number, but have the rows of the target, and so
+// remain lagging.
 //
 // Targets are not stored. Abandoning one is always safe, because the operator then lags like any other.
 
@@ -24,8 +26,10 @@ type TargetID uint64
 type RevisionCost uint8
 
 const (
+	// NoRevision is for an operator that only follows the target of another.
+	NoRevision RevisionCost = iota + 1
 	// ShortRevision does not delay a commit noticeably.
-	ShortRevision RevisionCost = iota + 1
+	ShortRevision
 	// LongRevision may delay a commit only if some view cannot advance otherwise.
 	LongRevision
 	// ExcessiveRevision must never delay a commit.
@@ -45,23 +49,19 @@ func (r Revision) Merge(other Revision) Revision {
 	return Revision{Cost: max(r.Cost, other.Cost), Working: r.Working || other.Working, Cause: r.Cause.Or(other.Cause)}
 }
 
-// dependents has the operators downstream of a lagging one.
-type dependents struct {
-	// exclusive lists those that get all their rows through it, and tables the result tables among them.
-	exclusive, tables []ident.Name
-	// mixed lists the others, which a target cannot serve.
-	mixed []ident.Name
-	// needRejoin means that some reader advances only when the operator is current.
-	needRejoin bool
-}
-
 // targetSet is what a coordinator knows about targets besides State.Targets.
 type targetSet struct {
+	// active has the targets of the open epoch. No operator is a member of two.
+	active []*target
 	// revisions has the reports of the last drain, and reached the operators that it found at a target.
 	revisions map[ident.Name]Revision
 	reached   map[ident.Name]TargetID
-	// dependents has an entry for each operator in revisions, for as long as that lags.
-	dependents map[ident.Name]*dependents
+	// incomplete has the operators whose own inputs were loading in that epoch, apart from revisions.
+	incomplete map[ident.Name]bool
+	// missed has the lagging operators whose target some reader could not follow.
+	missed map[ident.Name]bool
+	// producers caches the results of producersOf.
+	producers map[ident.Name][]ident.Name
 	// aligned is the last argument of AlignTargets.
 	aligned []ident.Name
 }
@@ -88,65 +88,51 @@ func (c *Coordinator) TargetProgress(table ident.Name) (p TargetProgress) {
 	if !c.state.Loading[table] {
 		p.Reached = c.targets.reached[table]
 	}
-	for name, id := range c.state.Targets {
-		if id != 0 && slices.Contains(c.targets.dependents[name].tables, table) {
-			p.Next, p.NextIsNew = id, id == TargetID(c.state.Round)
-		}
+	if t := c.targetOf(table); t != nil {
+		p.Next, p.NextIsNew = t.id, t.id == TargetID(c.state.Round)
 	}
 	return p
 }
 
-// findDependents classifies the operators downstream of one.
-func (c *Coordinator) findDependents(lagging ident.Name) *dependents {
-	// Find all that rows can reach without passing the lagging operator.
-	bypassed := map[ident.Name]bool{lagging: true}
-	for name, op := range c.group.Operators {
-		if op.Level == 0 || op.Ungated || name == c.group.WriteLog || c.group.Rebuilding[name] {
-			bypassed[name] = true
-			c.addDownstream(bypassed, name)
+// targetOf returns the active target of which an operator is a member, or nil.
+func (c *Coordinator) targetOf(name ident.Name) *target {
+	for _, t := range c.targets.active {
+		if t.members[name] {
+			return t
 		}
 	}
-
-	d := &dependents{needRejoin: c.group.LookupInputs[lagging]}
-	for _, name := range c.addDownstream(make(map[ident.Name]bool), lagging) {
-		d.needRejoin = d.needRejoin || bypassed[name] || c.group.LookupInputs[name]
-		if bypassed[name] {
-			d.mixed = append(d.mixed, name)
-			continue
-		}
-		d.exclusive = append(d.exclusive, name)
-		if c.group.Operators[name].Table != "" {
-			d.tables = append(d.tables, name)
-		}
-	}
-	return d
+	return nil
 }
 
 // addRevisions follows Summary.Revisions at the end of a round of the drain.
 func (c *Coordinator) addRevisions() {
-	t := &c.targets
+	set := &c.targets
 	for s := range c.answers {
 		for name, r := range s.Revisions {
-			t.revisions[name] = t.revisions[name].Merge(r)
+			set.revisions[name] = set.revisions[name].Merge(r)
 		}
 	}
-	for name, r := range t.revisions {
-		if t.dependents[name] == nil {
-			t.dependents[name] = c.findDependents(name)
-		}
-		if r.Working || c.group.Operators[name].Level != c.state.Level {
+	for name, r := range set.revisions {
+		if c.group.Operators[name].Level != c.state.Level {
 			continue
 		}
 
-		// The operator is at its target. Its exclusive dependents are drained, but keep the cause of their lag.
-		mixed := make(map[ident.Name]Delay)
-		for _, dependent := range t.dependents[name].mixed {
-			mixed[dependent] = r.Cause
+		// If the operator is at its target, the members behind it are drained, but keep the cause
+		// of their lag. All other readers are omitted.
+		t := c.targetOf(name)
+		var drained []ident.Name
+		omitted := make(map[ident.Name]Delay)
+		for _, reader := range c.addDownstream(make(map[ident.Name]bool), name) {
+			if !r.Working && t != nil && t.members[reader] {
+				drained = append(drained, reader)
+			} else {
+				omitted[reader] = r.Cause
+			}
 		}
-		c.omit(mixed) // also makes c.loading a new map
-		for _, dependent := range t.dependents[name].exclusive {
-			t.reached[dependent] = c.state.Targets[name]
-			c.loading[dependent] = c.loading[dependent].Or(r.Cause)
+		c.omit(omitted) // also makes c.loading a new map
+		for _, reader := range drained {
+			set.reached[reader] = t.id
+			c.loading[reader] = c.loading[reader].Or(r.Cause)
 		}
 	}
 }
@@ -154,49 +140,94 @@ func (c *Coordinator) addRevisions() {
 // renewTargets sets State.Targets for an epoch that has just opened. No operator has taken input since its
 // drain, so all its units defer the same rows.
 func (c *Coordinator) renewTargets() {
-	t, previous := &c.targets, c.state.Targets
-	c.state.Targets = nil
-	if len(t.dependents) == 0 {
+	set, previous := &c.targets, c.state.Targets
+	c.state.Targets, c.state.DeferredInputs = nil, nil
+	if len(set.revisions) == 0 {
+		set.active = nil
+		clear(set.missed)
 		return
 	}
-	maps.DeleteFunc(t.dependents, func(name ident.Name, _ *dependents) bool { return t.revisions[name].Cost == 0 })
+	c.state.Targets, c.state.DeferredInputs = make(map[ident.Name]TargetID), make(map[ident.Name][]int)
+	c.endTargets()
 
-	c.state.Targets = make(map[ident.Name]TargetID)
-	for name, r := range t.revisions {
-		d := t.dependents[name]
-		if t.reached[name] != 0 || len(d.tables) == 0 { // its input is itself behind, or no table would gain
+	// An omitted operator stops for a drain only if it has an entry. So each that is to defer some
+	// input first gets one without an ID.
+	for _, t := range c.planTargets() {
+		if t.needsRejoin && t.cost != ExcessiveRevision {
 			continue
 		}
-		if previous[name] != 0 && (r.Working || c.keepsTarget(d)) {
-			c.state.Targets[name] = previous[name]
-			continue
+		prepared := true
+		for name, inputs := range t.deferred {
+			_, offered := previous[name]
+			prepared = prepared && (offered || len(inputs) == 0)
 		}
-		missedTarget := !r.Working && slices.ContainsFunc(d.tables, c.omits)
-		d.needRejoin = d.needRejoin || missedTarget
-		switch {
-		case d.needRejoin && r.Cost != ExcessiveRevision:
-		case r.Cost == ShortRevision:
-			c.state.Targets[name] = 0
-		default:
-			c.state.Targets[name] = TargetID(c.state.Round)
+		if prepared && len(t.tables) > 0 && t.cost > ShortRevision {
+			t.id = TargetID(c.state.Round)
+			set.active = append(set.active, t)
+		} else {
+			c.announce(t)
 		}
+	}
+	for _, t := range set.active {
+		c.announce(t)
 	}
 }
 
-func (c *Coordinator) omits(name ident.Name) bool { return c.state.Loading[name] }
+func (c *Coordinator) announce(t *target) {
+	for name := range t.members {
+		c.state.Targets[name] = t.id
+	}
+	maps.Copy(c.state.DeferredInputs, t.deferred)
+}
 
-// keepsTarget reports whether an operator must stay at the target that it has reached. It waits only for other
-// revisions. A runaway join may never end unless it gets the deferred retractions.
-func (c *Coordinator) keepsTarget(d *dependents) bool {
-	t := &c.targets
-	isAligned := func(table ident.Name) bool { return slices.Contains(t.aligned, table) }
-	published := slices.ContainsFunc(d.tables, func(table ident.Name) bool { return !c.omits(table) })
-	for other, r := range t.revisions {
-		sameView := !published && slices.Contains(d.exclusive, other)
-		sameQuery := slices.ContainsFunc(d.tables, isAligned) && slices.ContainsFunc(t.dependents[other].tables, isAligned)
-		if r.Working && (sameView || sameQuery) {
+// endTargets removes the active targets that the last epoch has published or made useless.
+func (c *Coordinator) endTargets() {
+	set := &c.targets
+	var kept []*target
+	for _, t := range set.active {
+		if c.keepsTarget(t) {
+			kept = append(kept, t)
+		} else if c.hasSlowMember(t) {
+			for _, name := range t.revisers {
+				set.missed[name] = true
+			}
+		}
+	}
+	set.active = kept
+	maps.DeleteFunc(set.missed, func(name ident.Name, _ bool) bool { return set.revisions[name].Cost == 0 })
+}
+
+// hasSlowMember reports whether a member lags without working toward the target.
+func (c *Coordinator) hasSlowMember(t *target) bool {
+	for name := range c.reasons.reported {
+		if t.members[name] && !c.state.Loading[name] && c.targets.revisions[name].Cost == 0 {
 			return true
 		}
 	}
 	return false
+}
+
+// keepsTarget reports whether the members must stay at a target. They wait only for revisions. A
+// runaway join may never end unless it gets the deferred retractions.
+func (c *Coordinator) keepsTarget(t *target) bool {
+	if slices.ContainsFunc(t.revisers, c.isBehind) {
+		return false
+	}
+	isAligned := func(table ident.Name) bool { return slices.Contains(c.targets.aligned, table) }
+	for name, r := range c.targets.revisions {
+		other := c.targetOf(name)
+		if !r.Working || other == nil {
+			continue
+		}
+		sameQuery := slices.ContainsFunc(t.tables, isAligned) && slices.ContainsFunc(other.tables, isAligned)
+		if sameQuery || t.sharesReader(other) { // which includes its own members
+			return true
+		}
+	}
+	return false
+}
+
+// isBehind reports whether an operator lacks some input of the last epoch.
+func (c *Coordinator) isBehind(name ident.Name) bool {
+	return c.state.Loading[name] || c.targets.reached[name] != 0
 }

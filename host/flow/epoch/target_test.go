@@ -3,6 +3,7 @@
 package epoch
 
 import (
+	"reflect"
 	"testing"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
@@ -12,9 +13,6 @@ import (
 func (s *script) publishRevising(cost RevisionCost, working bool) TargetID {
 	cause := Delay{Reason: "it lags", LaggingSince: 1}
 	drained := Summary{Revisions: map[ident.Name]Revision{"sum": {Cost: cost, Working: working, Cause: cause}}}
-	if working {
-		drained.Loading = map[ident.Name]Delay{"totals": cause}
-	}
 	for _, summary := range []Summary{{Pending: true}, {}, drained, {}} {
 		s.answer(summary)
 	}
@@ -45,7 +43,7 @@ func TestLaggingViewIsPublishedAtItsTarget(t *testing.T) {
 	s.wantView("totals", Record{Published: 5, Pass: 1}, 1, 5)
 }
 
-func TestViewWithAnotherInputIsNotPublishedAtATarget(t *testing.T) {
+func TestViewThatCannotDeferIsNotPublishedAtATarget(t *testing.T) {
 	s := newScript(t, nil)
 	s.group.Operators["sum"].Next["other"] = []ident.Name{"copy"}
 	s.publish(Summary{})
@@ -61,6 +59,83 @@ func TestViewWithAnotherInputIsNotPublishedAtATarget(t *testing.T) {
 	}
 }
 
+// newJoinScript joins sum with a second ranking of the source.
+func newJoinScript(t *testing.T) *script {
+	s := newScript(t, nil)
+	operators := s.group.Operators
+	add := func(name ident.Name, level int, next ident.Name) {
+		operators[name] = Operator{
+			Role: Role{Level: level}, Shards: []ident.Shard{0, 1}, Next: map[ident.Name][]ident.Name{"out": {next}},
+		}
+	}
+	add("sum", 2, "join")
+	add("rank", 2, "join")
+	add("join", 3, "totals")
+	operators["source"].Next["out"] = []ident.Name{"sum", "rank"}
+	s.group.DeferrableInputs = map[ident.Name][][]ident.Name{"join": {{"sum"}, {"rank"}}}
+	s.Coordinator = NewCoordinator(s.group, nil, 100)
+	s.answer(Summary{})
+	return s
+}
+
+// publishJoin publishes an epoch with the summaries of the rankings and of the join.
+func (s *script) publishJoin(rankings, join Summary) {
+	for _, summary := range []Summary{{Pending: true}, {}, rankings, join, {}} {
+		s.answer(summary)
+	}
+	s.stored()
+}
+
+func revising(cost RevisionCost, working bool, names ...ident.Name) Summary {
+	revisions := make(map[ident.Name]Revision)
+	for _, name := range names {
+		revisions[name] = Revision{Cost: cost, Working: working, Cause: Delay{Reason: "it lags", LaggingSince: 1}}
+	}
+	return Summary{Revisions: revisions}
+}
+
+func TestJoinFollowsATarget(t *testing.T) {
+	s := newJoinScript(t)
+	working, reached := revising(LongRevision, true, "sum"), revising(LongRevision, false, "sum")
+	s.publishJoin(working, Summary{})
+	wantEqual(t, map[ident.Name]TargetID{"sum": 0, "join": 0, "totals": 0}, s.state.Targets)
+
+	s.publishJoin(working, Summary{})
+	first := s.state.Targets["join"]
+	wantEqual(t, true, first != 0)
+	wantEqual(t, []int{1}, s.state.DeferredInputs["join"])
+
+	s.publishJoin(reached, revising(NoRevision, true, "join"))
+	wantEqual(t, TargetProgress{Next: first}, s.TargetProgress("totals"))
+	s.publishJoin(reached, revising(NoRevision, false, "join"))
+	wantEqual(t, first, s.TargetProgress("totals").Reached)
+	wantEqual(t, true, s.state.Targets["join"] > first)
+}
+
+func TestJoinWithALoadingInputGetsNoTarget(t *testing.T) {
+	s := newJoinScript(t)
+	rankings := revising(LongRevision, true, "sum")
+	s.publishJoin(rankings, Summary{})
+	rankings.Loading = map[ident.Name]Delay{"join": {Reason: "backfill"}}
+	s.publishJoin(rankings, Summary{})
+	wantEqual(t, map[ident.Name]TargetID{"sum": 0}, s.state.Targets)
+}
+
+func TestRankingsOfOneViewShareATarget(t *testing.T) {
+	s := newJoinScript(t)
+	s.publishJoin(revising(LongRevision, true, "sum", "rank"), Summary{})
+	first := s.state.Targets["sum"]
+	wantEqual(t, true, first != 0)
+	wantEqual(t, nil, s.state.DeferredInputs["join"])
+
+	rankings := revising(LongRevision, false, "sum")
+	rankings.Revisions["rank"] = revising(LongRevision, true, "rank").Revisions["rank"]
+	s.publishJoin(rankings, Summary{})
+	wantEqual(t, TargetProgress{Next: first}, s.TargetProgress("totals"))
+	s.publishJoin(revising(LongRevision, false, "sum", "rank"), Summary{})
+	wantEqual(t, first, s.TargetProgress("totals").Reached)
+}
+
 func TestLoadingViewNamesItsLag(t *testing.T) {
 	s := newScript(t, nil)
 	s.publish(Summary{Loading: map[ident.Name]Delay{"sum": {Reason: "backfill"}}})
@@ -69,5 +144,12 @@ func TestLoadingViewNamesItsLag(t *testing.T) {
 		if got := s.Update(s.now).Loading["totals"].Reason; got != want {
 			t.Errorf("the reason is %q, want %q", got, want)
 		}
+	}
+}
+
+func wantEqual[T any](t *testing.T, want, got T) {
+	t.Helper()
+	if !reflect.DeepEqual(got, want) {
+		t.Fatalf("got %+v, want %+v", got, want)
 	}
 }

@@ -88,6 +88,9 @@ func (in *operands) fail(row int, f runtime.Failure) {
 
 // group addresses the entries of one group.
 type group struct {
+	// suspend, if set, returns in a later step; see largeGroup.
+	suspend func()
+
 	step   *stateful.Step
 	branch keyed.Branch
 	key    []byte

@@ -87,6 +87,7 @@ type machine struct {
 	sorts bool
 	out   *stateful.ChangeOutput
 	feed  *feed.Feed
+	large largeGroup
 
 	// The fields below are working memory.
 	batch      operands
@@ -144,6 +145,7 @@ func (m *machine) Layouts() []keyed.Layout {
 
 // Rows implements stateful.Machine.
 func (m *machine) Rows(s *stateful.Step, in *stateful.Input) {
+	m.Abandon()
 	m.load(s, in)
 	defer m.release()
 	if !m.combine(in) {

@@ -70,14 +70,26 @@ func (m *machine) reportOverflow(g *group, eventTime, weight int64, keyRow []byt
 	m.out.Add(g.step, g.branch, eventTime, weight, keyRow, nil)
 }
 
-// EmitChange implements stateful.Differ. The insertion precedes the retraction, so that the key does not
-// vanish downstream in between.
+// EmitChange implements stateful.Differ.
 func (m *machine) EmitChange(s *stateful.Step, b keyed.Branch, key []byte) {
-	g, now := m.selectGroup(s, b, key), s.Now.NS()
-	keyRow, sent, ok := m.read(g)
-	if !ok {
+	if m.large.resume != nil && !m.continueLargeGroup(s, b, key) {
 		return
 	}
+	g := m.selectGroup(s, b, key)
+	keyRow, sent, ok := m.read(g)
+	switch {
+	case !ok:
+	case !s.MaySuspend() || getInt(m.entry[weightOffset:]) < scannedPerStep:
+		m.emitGroup(g, keyRow, sent)
+	case m.entry[0]&flagMarked != 0: // otherwise a coroutine has sent its result
+		m.startLargeGroup(g, keyRow, sent)
+		m.continueLargeGroup(s, b, key)
+	}
+}
+
+// emitGroup sends the change of the group in m.entry. The insertion precedes the retraction, so that the
+// key does not vanish downstream in between.
+func (m *machine) emitGroup(g *group, keyRow, sent []byte) {
 	existed := m.entry[0]&flagSent != 0
 	exists := getInt(m.entry[weightOffset:]) > 0 || len(m.plan.GroupBy) == 0
 	var overflow error
@@ -85,6 +97,7 @@ func (m *machine) EmitChange(s *stateful.Step, b keyed.Branch, key []byte) {
 		overflow = m.compute(g)
 		exists = overflow == nil
 	}
+	s, now := g.step, g.step.Now.NS()
 	switch reported := m.entry[0]&flagFailed != 0; {
 	case overflow != nil && !reported:
 		m.reportOverflow(g, now, 1, keyRow, overflow.Error())
@@ -110,9 +123,9 @@ func (m *machine) EmitChange(s *stateful.Step, b keyed.Branch, key []byte) {
 	}
 	// Details delete themselves when their weights cancel, so only the slots must be empty.
 	if !exists && len(bytes.TrimLeft(m.entry[:m.slotsEnd], "\x00")) == 0 {
-		s.State.Delete(b, groups, key)
+		s.State.Delete(g.branch, groups, g.key)
 	} else {
-		s.State.Put(b, groups, key, m.entry)
+		s.State.Put(g.branch, groups, g.key, m.entry)
 	}
 }
 
@@ -138,7 +151,7 @@ func (m *machine) Timer(s *stateful.Step, t keyed.Timer) {
 }
 
 // Evict implements stateful.Machine. It emits nothing, because a result cannot be marked as partial.
-func (m *machine) Evict(*stateful.Step, keyed.Branch) {}
+func (m *machine) Evict(*stateful.Step, keyed.Branch) { m.Abandon() }
 
 // Finish implements stateful.Machine.
 func (m *machine) Finish(s *stateful.Step) {

@@ -18,6 +18,7 @@ func (m *machine) Feed() *feed.Feed { return m.feed }
 
 // FeedRow implements feed.Source.
 func (m *machine) FeedRow(s *stateful.Step, b keyed.Branch, key, _ []byte) feed.Row {
+	m.Abandon()
 	keyRow, sent, ok := m.read(m.selectGroup(s, b, key))
 	if !ok || m.entry[0]&flagSent == 0 {
 		return feed.Row{}

@@ -104,10 +104,8 @@ func (a *sqlAccumulator) addDetails(g *group, rows []uint32, weights stateful.We
 // appendResult writes the state too, because the cursors of quantiles move.
 func (a *sqlAccumulator) appendResult(dst []byte, g *group, _ []byte, _ *model.AggregatorCall) ([]byte, error) {
 	a.read(g)
-	before := a.entries.scanned
 	result, err := a.accumulator.AppendResult(dst)
-	work := int64(a.entries.scanned-before)/scannedPerWork + int64(max(len(result)-len(dst), 0))/resultBytesPerWork
-	g.step.Work += min(work, maxResultWork)
+	g.step.Work += int64(max(len(result)-len(dst), 0)) / resultBytesPerWork
 	a.write(g)
 	return result, err
 }
@@ -120,18 +118,14 @@ type entryStore struct {
 	scanned uint64
 }
 
-// scannedPerStep is the number of visited entries after which a step leaves further groups to the next.
-const scannedPerStep = 1 << 18
+// scannedPerStep is the number of visited entries after which a step yields.
+const scannedPerStep = 1 << 14
 
 // One unit of stateful.Step.Work is so many visited entries, or bytes of a result.
 const (
 	scannedPerWork     = 4
 	resultBytesPerWork = 256
 )
-
-// maxResultWork is enough for one result to make its view lag. More could forbid all commits to wait
-// for it, and so starve its readers, although its indivisible step delays them anyway.
-const maxResultWork = 20_000
 
 // subkeyOf returns the subkey of an entry. It is valid until the next call.
 func (s *entryStore) subkeyOf(key []byte) []byte {
@@ -148,6 +142,17 @@ func (s *entryStore) Put(key, value []byte) {
 func (s *entryStore) Delete(key []byte) { s.step.State.Delete(s.branch, details, s.subkeyOf(key)) }
 
 func (s *entryStore) Scan(bound []byte, descending bool, yield func(key, value []byte) bool) {
+	for {
+		bound = s.scanInStep(bound, descending, yield)
+		if bound == nil {
+			return
+		}
+		s.suspend()
+	}
+}
+
+// scanInStep is Scan until the step is due to end. It returns the bound of the remaining entries, or nil.
+func (s *entryStore) scanInStep(bound []byte, descending bool, yield func(key, value []byte) bool) (rest []byte) {
 	from := s.subkeyOf(bound)
 	prefix := from[:len(from)-len(bound)]
 	s.end = append(s.end[:0], prefix...)
@@ -156,10 +161,20 @@ func (s *entryStore) Scan(bound []byte, descending bool, yield func(key, value [
 		from, to = prefix, from
 	}
 	s.step.State.Scan(s.branch, details, from, to, descending, func(subkey, value []byte) bool {
+		key := subkey[len(prefix):]
 		s.scanned++
+		if s.scanned%scannedPerWork == 0 {
+			s.step.Work++
+		}
 		if s.scanned%scannedPerStep == 0 {
 			s.step.Yield()
+			// A descending scan only moves a cursor past the rows that have changed.
+			if s.suspend != nil && !descending {
+				rest = bytes.Clone(key)
+				return false
+			}
 		}
-		return yield(subkey[len(prefix):], value)
+		return yield(key, value)
 	})
+	return rest
 }

@@ -63,15 +63,16 @@ func Spec(plan *model.Expander) stateful.Spec {
 		spec.Violation = plan.Message
 	}
 	spec.Commutes = expandsChanges(plan)
-	// The compiler puts an expander without a list or series before a function that may be slow.
-	spec.Buffers = spec.Commutes && plan.List == model.NoField && plan.Series == nil
+	// The compiler puts an expander with one input, but no list or series, before a function that may be slow.
+	spec.Buffers = spec.Commutes && len(plan.Inputs) == 1 && plan.List == model.NoField && plan.Series == nil
 	return spec
 }
 
-// expandsChanges reports whether an expander of a view has one weighted input, and emits each row by itself.
+// expandsChanges reports whether an expander of a view has weighted inputs, and emits each row by itself.
 func expandsChanges(plan *model.Expander) bool {
 	_, weighted := plan.Result.Index(model.WeightField)
-	return len(plan.Inputs) == 1 && plan.Condition == model.NoField && weighted && ast.IsGenerated(plan.Definition)
+	readsRows := len(plan.Inputs) > 0 && plan.Letters == nil
+	return readsRows && plan.Condition == model.NoField && weighted && ast.IsGenerated(plan.Definition)
 }
 
 // output is what the machines share.

@@ -22,6 +22,15 @@ type Differ interface {
 	EmitChange(s *Step, b keyed.Branch, key []byte)
 }
 
+// Suspender is a Differ that can keep unfinished work in memory between steps.
+type Suspender interface {
+	// Abandon frees that work when the machine is replaced or its unit ends. It must not use the state.
+	Abandon()
+}
+
+// MaySuspend reports whether writers may be waiting, so that a Suspender should divide long work.
+func (s *Step) MaySuspend() bool { return s.short }
+
 // MarkChanged schedules a call of Differ.EmitChange. key is a subkey of the machine's first table, whose
 // entry should record that it is marked, so that it is marked only once.
 func (s *Step) MarkChanged(b keyed.Branch, key []byte) {

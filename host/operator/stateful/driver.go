@@ -22,6 +22,7 @@ type driver struct {
 
 // setSpec creates the machine, or replaces it after a live change.
 func (d *driver) setSpec(spec *Spec) {
+	d.abandonSuspended()
 	previous := d.machine
 	d.spec, d.machine = spec, spec.New()
 	if next, ok := d.machine.(Successor); ok && previous != nil {
@@ -29,6 +30,12 @@ func (d *driver) setSpec(spec *Spec) {
 	}
 	if _, ok := d.machine.(Differ); ok {
 		d.changes = d.changes.successor()
+	}
+}
+
+func (d *driver) abandonSuspended() {
+	if machine, ok := d.machine.(Suspender); ok {
+		machine.Abandon()
 	}
 }
 

@@ -70,7 +70,7 @@ func (u *unit) followEpoch() {
 		u.lag.beginEpoch(u.lane.Now())
 	}
 	u.epoch = state
-	if u.op.config.Spec.Revises {
+	if spec := &u.op.config.Spec; spec.Commutes && !spec.Buffers {
 		u.followTarget()
 	}
 	g.role, g.exhausted = port.Role(), false
@@ -79,8 +79,13 @@ func (u *unit) followEpoch() {
 		g.stage = ungrouped
 	case state.Phase == epoch.Unknown:
 		g.stage = sealed
-	case state.Phase != epoch.Drain || state.Level < g.role.Level || state.Loading[u.op.built.Ref.Name]:
+	case state.Phase != epoch.Drain || state.Level < g.role.Level:
 		g.stage = collecting
+	case state.Loading[u.op.built.Ref.Name]:
+		g.stage = collecting
+		if u.lag.target.offered { // rows of the next epoch could arrive before its target does
+			g.stage = sealed
+		}
 	case state.Level == g.role.Level && state.Round != g.drainedRound:
 		g.stage = draining
 	default:
@@ -148,6 +153,9 @@ func (u *unit) reportEpoch(mayIdle bool) {
 	}
 	r.Congestion = r.Congestion.Or(u.runnerCongestion(s.runner))
 	r.Done = g.stage == sealed && g.drainedRound == r.Round
+	if r.Done && loading == "" && !u.lag.target.set {
+		u.currentBytes.Store(s.bytes)
+	}
 	if r.Done && loading != "" {
 		r.Loading, r.Waiting = true, loading
 		u.caughtUp.reportedLoading = true

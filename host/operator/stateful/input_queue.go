@@ -34,6 +34,9 @@ type inputQueue struct {
 	// target is the unit's current one, or 0. deferred counts its entries, which take leaves in the queue.
 	target   epoch.TargetID
 	deferred int64
+	// With defersSome, the target applies only to deferredInputs.
+	defersSome     bool
+	deferredInputs []int
 
 	// branches lists some that may have entries. It is filled again when it is empty.
 	branches []keyed.Branch
@@ -49,27 +52,48 @@ func (q *inputQueue) deferredPrefix(side byte) []byte {
 	return AppendWords([]byte{side | deferredBit}, int64(q.target))
 }
 
-// scanDue visits the entries of a side that are not deferred, until visit returns false.
-func (q *inputQueue) scanDue(state keyed.State, b keyed.Branch, side byte, visit func(key, value []byte) bool) {
-	more := true
-	scan := func(from, to []byte) {
-		if more {
-			state.Scan(b, tableQueued, from, to, false, func(key, value []byte) bool {
-				more = visit(key, value)
-				return more
-			})
-		}
+// defers reports whether the new rows of an input belong to a later epoch than the target.
+func (q *inputQueue) defers(input int) bool {
+	return q.target != 0 && (!q.defersSome || slices.Contains(q.deferredInputs, input))
+}
+
+// mergeFormerTargets gives the entries of earlier targets their ordinary keys, so that retractions
+// cancel their insertions. It reports false if some may be left.
+func (q *inputQueue) mergeFormerTargets(state keyed.State, b keyed.Branch, side byte) (done bool) {
+	var keys, values [][]byte
+	size, done := 0, true
+	collect := func(key, value []byte) bool {
+		keys, values = append(keys, slices.Clone(key)), append(values, slices.Clone(value))
+		size += len(value)
+		done = len(keys) < maxTakenRows && size < maxTakenBytes
+		return done
 	}
-	scan([]byte{side | deferredBit}, q.deferredPrefix(side))
-	scan(PrefixEnd(q.deferredPrefix(side)), []byte{(side + 1) | deferredBit})
-	scan([]byte{side}, []byte{side + 1})
+	current := q.deferredPrefix(side)
+	state.Scan(b, tableQueued, []byte{side | deferredBit}, current, false, collect)
+	state.Scan(b, tableQueued, PrefixEnd(slices.Clone(current)), []byte{(side + 1) | deferredBit}, false, collect)
+
+	for i, key := range keys {
+		state.Delete(b, tableQueued, key)
+		q.key = append(append(q.key[:0], side), key[min(len(current), len(key)):]...)
+		q.value = values[i]
+		deferred := ValueReader{Rest: q.value}
+		q.addWeight(state, b, int64(deferred.Fixed()))
+	}
+	return done
+}
+
+// addWeight adds copies of q.value to the entry q.key.
+func (q *inputQueue) addWeight(state keyed.State, b keyed.Branch, weight int64) {
+	stored, _ := state.Get(b, tableQueued, q.key)
+	earlier := ValueReader{Rest: stored}
+	q.put(state, b, q.key, int64(earlier.Fixed())+weight)
 }
 
 // add stores the rows of an input of plan. Under a target it defers them, unless they were taken before.
 func (q *inputQueue) add(s *Step, plan *model.Node, in *Input, takenBefore bool) {
 	input := &plan.Inputs[in.Index]
 	prefix := []byte{byte(input.Side)}
-	if q.target != 0 && !takenBefore {
+	if q.defers(in.Index) && !takenBefore {
 		prefix = q.deferredPrefix(byte(input.Side))
 		due := q.due(s.tables)
 		defer func() { q.deferred = s.tables.Count(tableQueued) - due }()
@@ -85,9 +109,7 @@ func (q *inputQueue) add(s *Step, plan *model.Node, in *Input, takenBefore bool)
 		q.value = q.fields.AppendRow(AppendWords(q.value[:0], 0), row)
 		digest := xxh3.Hash128(q.value[WordSize:]).Bytes()
 		q.key = append(append(q.key[:0], prefix...), digest[:]...)
-		stored, _ := s.State.Get(b, tableQueued, q.key)
-		earlier := ValueReader{Rest: stored}
-		q.put(s.State, b, q.key, int64(earlier.Fixed())+weights.At(row))
+		q.addWeight(s.State, b, weights.At(row))
 	}
 }
 
@@ -108,6 +130,11 @@ func (q *inputQueue) take(s *Step, plan *model.Node, limit int) (input int, _ *b
 		q.branches = slices.Collect(s.State.Branches)
 	}
 	for ; len(q.branches) > 0 && s.Err == nil; q.branches = q.branches[1:] {
+		for input := range plan.Inputs {
+			if !q.mergeFormerTargets(s.State, q.branches[0], byte(plan.Inputs[input].Side)) {
+				return 0, nil
+			}
+		}
 		for input := range plan.Inputs {
 			if rows := q.takeFrom(s, q.branches[0], &plan.Inputs[input], limit); rows != nil {
 				return input, rows
@@ -131,7 +158,7 @@ func (q *inputQueue) takeFrom(s *Step, b keyed.Branch, input *model.Input, limit
 	// An append-only input has no weights, so its entries yield one copy at a time.
 	var weights []int64
 	rows, side := rowcodec.NewDecoder(columnTypes), byte(input.Side)
-	q.scanDue(s.State, b, side, func(key, value []byte) bool {
+	s.State.Scan(b, tableQueued, []byte{side}, []byte{side + 1}, false, func(key, value []byte) bool {
 		q.value = append(q.value[:0], value...)
 		r := ValueReader{Rest: q.value}
 		stored, taken := int64(r.Fixed()), int64(1)

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
-	"github.com/nervix-go/nervix/host/flow/epoch"
 	"github.com/nervix-go/nervix/host/flow/lanes"
 	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/ident"
@@ -51,6 +50,7 @@ const (
 	rankerReason      = "it lags behind its input, because a row changes the ranks or window functions of many others"
 	orderedJoinReason = "it lags behind its inputs, because a row changes the matches of many others"
 	aggregatorReason  = "it lags behind its input, because an aggregate reads a large group again for each change"
+	followerReason    = "it lags behind its inputs, because it reads a ranking or aggregate that lags"
 	expanderReason    = "it lags behind its input, because a series or UNNEST makes many rows from each row"
 )
 
@@ -78,6 +78,7 @@ type lagState struct {
 	buffer   bufferLag
 	revision revisionLag
 	target   targetLag
+	backoff  rejoinBackoff
 }
 
 func (g *lagState) beginEpoch(now vtime.Mono) {
@@ -91,7 +92,7 @@ func (g *lagState) beginEpoch(now vtime.Mono) {
 // wait forever. So once the unit has worked off its first backlog, each epoch shortens the queue, as far as
 // the limit for a current unit allows.
 func (g *lagState) owesWork(limits LagLimits) bool {
-	converging := g.drained && g.backlog <= 0
+	converging := g.drained && g.backlog <= 0 && !g.target.set
 	withinLimits := g.work < limits.PerEpoch && g.delay <= limits.RunnerDelay
 	return converging && g.taken < takenPerQueued*g.queued && withinLimits
 }
@@ -120,20 +121,18 @@ func (u *unit) lags(now vtime.Logical) bool {
 	}
 	slowFunction := slowReader || g.delay > u.op.lagLimits().RunnerDelay
 	hasInput := u.input.In != nil && u.group.stage == collecting
-	expectsLongStep := hasInput && g.revision.longStep && !u.awaitsPublication()
-	overworked := slowFunction || expectsLongStep || u.epoch != nil && u.exceedsWorkLimit()
-	if overworked && (config.MayLag == nil || !config.MayLag()) {
-		overworked, g.work = false, 0
+	overworked := u.epoch != nil && (slowFunction || u.exceedsWorkLimit())
+	backsOff := hasInput && g.backoff.active(u.lane.Now()) && !u.awaitsPublication()
+	if (overworked || backsOff) && (config.MayLag == nil || !config.MayLag()) {
+		overworked, backsOff, g.work = false, false, 0
 	}
-	overworked = overworked || u.runner.detached != nil || hasInput && u.queue.target != 0
-	if overworked || config.LagsForever || u.state.Count(tableQueued) > 0 { // the last after a restart
+	if overworked && !config.Spec.Buffers && !u.epoch.Loading[u.op.built.Ref.Name] { // a commit has waited
+		g.backoff.exceededLimit(u.lane.Now())
+	}
+	mustQueue := u.runner.detached != nil || hasInput && u.queue.defers(u.inputIndex) || config.LagsForever
+	if overworked || backsOff || mustQueue || u.state.Count(tableQueued) > 0 { // the last after a restart
 		g.active, g.since, g.drained, g.batchRows = true, now.NS(), false, 1
-		last := g.revision
 		g.revision = revisionLag{work: g.work}
-		if expectsLongStep {
-			g.revision.work = last.lastWork
-			u.backgroundAt = u.lane.Now().Add(min(max(u.backgroundAt.Sub(u.lane.Now()), longStepDelay), lagPacing))
-		}
 		u.group.changed = true
 	}
 	return g.active
@@ -148,6 +147,7 @@ func (u *unit) countWork(s *Step) {
 		u.lag.revision.work += s.Work
 	}
 	u.lag.work += s.Work
+	u.lag.target.excessWork += s.Work
 }
 
 // exceedsWorkLimit reports whether a current unit has done too much in the open epoch.
@@ -176,6 +176,9 @@ func (u *unit) workBehind(l *lanes.Lane, now vtime.Logical) (more bool) {
 		before := u.group.rows
 		u.queueInput(l, now)
 		g.queued += u.group.rows - before
+		if u.queue.due(u.state) > 0 {
+			g.target.finished, g.target.reached = false, false
+		}
 		return true
 	}
 	if u.op.config.LagsForever {
@@ -230,8 +233,8 @@ func (u *unit) workBehind(l *lanes.Lane, now vtime.Logical) (more bool) {
 func (u *unit) endLag() {
 	u.lag.active, u.lag.diskLow, u.lag.work, u.lag.delay = false, false, 0, 0
 	u.group.changed, u.group.exhausted = true, false
-	u.lag.target.reached = false
-	u.lag.revision.longStep = u.op.built.Ref.Kind == ident.KindAggregator && u.revisionCost() > epoch.ShortRevision
+	u.lag.target.finished, u.lag.target.reached = false, false
+	u.lag.backoff.caughtUp(u.lane.Now())
 	if u.epoch != nil {
 		u.lag.revision.caughtUpIn = u.epoch.Epoch
 	}
@@ -244,6 +247,8 @@ func (u *unit) queueLagReason() string {
 		return failedReason
 	case config.Spec.Buffers:
 		return bufferLagReason
+	case u.followsOthers():
+		return followerReason
 	case u.op.built.Ref.Kind == ident.KindExpander:
 		return expanderReason
 	case u.op.built.Ref.Kind == ident.KindRanker:
@@ -268,6 +273,16 @@ func (u *unit) owesFailures() bool {
 func (o *Operator) OutOfSpace() bool {
 	config := &o.config
 	return o.spec.Load().Commutes && o.sum().queueing && config.DiskLow != nil && config.DiskLow()
+}
+
+// GrowthBytes returns how much the state has grown since the operator last kept up with an epoch. If
+// it has not since its start, that is its whole size.
+func (o *Operator) GrowthBytes() int64 {
+	growth := o.sum().bytes
+	for _, u := range o.units {
+		growth -= u.currentBytes.Load()
+	}
+	return growth
 }
 
 // queueInput moves the waiting batch to the queue.
@@ -308,6 +323,7 @@ func (u *unit) applyQueued(l *lanes.Lane, now vtime.Logical) bool {
 
 	g.taken += taken
 	g.backlog -= taken
+	g.target.excessWork -= taken * u.op.lagLimits().PerRow
 	g.batchRows = min(2*int(taken)+1, maxTakenRows)
 	if u.runner.detached != nil { // a join discards a slow evaluation of several rows
 		g.batchRows = 1

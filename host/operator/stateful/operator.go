@@ -321,7 +321,7 @@ func (o *Operator) await(ctx context.Context, done func(status) bool) error {
 			}
 			o.Flush()
 			if err := osclock.Wait(ctx, pollInterval); err != nil {
-				text := "it did not commit its state and send its results in time; nothing was changed"
+				text := "it did not commit its state and send its results in time"
 				return fault.New(fault.DomainBusy, "stateful.Pause", o.Plan.Ref, text, err)
 			}
 		}

@@ -3,8 +3,6 @@
 package stateful
 
 import (
-	"time"
-
 	"github.com/nervix-go/nervix/host/flow/epoch"
 	"github.com/nervix-go/nervix/host/flow/lanes"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
@@ -25,9 +23,6 @@ const revisionDivisor = 64
 // backgroundCycles lets a short burst of commits pass without any of them waiting.
 const backgroundCycles = 2
 
-// longStepDelay lets the commit that has caused a long step return before that occupies the lane.
-const longStepDelay = 10 * time.Millisecond
-
 // revisionLag is what a unit needs besides lagState under Spec.Revises.
 type revisionLag struct {
 	// rowsLeft is how many more rows the current cycle takes from the queue.
@@ -37,9 +32,6 @@ type revisionLag struct {
 	cycles         int // completed in this lag
 	// caughtUpIn is the epoch in which the last lag ended, or 0.
 	caughtUpIn epoch.Number
-	// longStep means that the last lag has ended with a long revision that may have been a single step. The unit
-	// would notice the next one too late, so it lags as soon as it has input.
-	longStep bool
 }
 
 // owesRevision is owesWork under Spec.Revises. The epoch may have to finish one cycle and run another.
@@ -57,8 +49,10 @@ func (g *lagState) owesRevision(limits LagLimits) bool {
 func (u *unit) revisionCost() epoch.RevisionCost {
 	work, limit := max(u.lag.revision.work, u.lag.revision.lastWork), u.op.lagLimits().PerEpoch
 	switch {
-	case !u.op.config.Spec.Revises || u.op.config.LagsForever:
+	case u.op.config.LagsForever:
 		return 0
+	case !u.op.config.Spec.Revises:
+		return u.followerCost()
 	case work >= limit:
 		return epoch.ExcessiveRevision
 	case work >= limit/revisionDivisor:

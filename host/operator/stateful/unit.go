@@ -53,6 +53,10 @@ type unit struct {
 	lastUse    int64 // the time of the newest use of a branch under MAX INSTANCES
 	handles    []keyed.Branch
 
+	// currentBytes is the size of the state in the last epoch that the unit has kept up with. Any
+	// goroutine may read it.
+	currentBytes atomic.Int64
+
 	lag    lagState
 	queue  inputQueue
 	runner runnerLag
@@ -471,6 +475,7 @@ func (u *unit) end(l *lanes.Lane) {
 	for _, p := range u.outbox.parcels {
 		p.release()
 	}
+	u.abandonSuspended()
 	if runner, ok := u.machine.(Runner); ok {
 		runner.Close()
 	}

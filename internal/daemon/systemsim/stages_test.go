@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"testing"
+	"time"
 
 	"github.com/nervix-go/nervix/internal/soak"
 )
@@ -95,4 +96,28 @@ func TestLaggingStages(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestViewsFollowTargets joins and concatenates lagging rankings with other inputs, under dense traffic.
+func TestViewsFollowTargets(t *testing.T) {
+	eachSeed(t, 2, 100, func(t *testing.T, seed uint64) {
+		simulate(t, 1+2*int(seed%2), 2*seed+1, func(s *simulation) {
+			create := func(name string, st *stage, inputs ...*relation) *relation {
+				join := len(inputs) > 1 && s.rng.IntN(2) == 0
+				s.execute(s.createView(name, query{inputs: inputs, join: join, stage: st, factor: 1}))
+				return s.view(name)
+			}
+			first, second := create("one", stages[0], s.orders), create("two", pick(s.rng, stages), s.orders)
+			mixed := create("mixed", nil, first, pick(s.rng, []*relation{s.orders, s.orders, s.events}))
+			s.execute(s.createEmitter(&sink{name: "saver", input: mixed, exactlyOnce: true}))
+			if s.rng.IntN(2) == 0 {
+				s.execute(s.rescale(mixed, 3))
+			}
+			s.traffic(40, 2*time.Millisecond)
+			time.Sleep(upTo(s.rng, 80*time.Millisecond))
+			create("joint", nil, second, mixed)
+			s.traffic(30, 2*time.Millisecond)
+			s.converge()
+		})
+	})
 }

@@ -65,12 +65,15 @@ func TestRevisingViewsLagAndAdvance(t *testing.T) {
 
 // The writer never pauses. Queries must still see its commits, and the views and their table at one epoch.
 func TestLaggingViewsAreReadAtTheirTargets(t *testing.T) {
-	soak.Only(t, "revises 12,000 results several times")
+	t.Parallel()
 	f := start(t)
 	f.Script("CREATE TABLE ids (id BIGINT PRIMARY KEY)", "INSERT INTO ids SELECT i FROM range(80000) r(i)",
 		"CREATE VIEW ranked AS SELECT id, rank() OVER (ORDER BY id) - 1 AS n FROM ids WHERE id < 12000",
 		"CREATE VIEW joined AS SELECT length(string_agg('x', '' ORDER BY id)) - 80000 AS n FROM ids",
-		"SELECT count(*) FROM ranked, joined")
+		"CREATE VIEW counted AS SELECT count(*) AS n FROM ids WHERE id < 0",
+		"CREATE VIEW paired AS SELECT 2 * r.n - c.n AS n FROM ranked r, counted c WHERE r.id = 0",
+		"CREATE VIEW stacked AS SELECT sum(n) AS n FROM (SELECT 2 * n AS n FROM joined UNION ALL SELECT -n FROM counted)",
+		"SELECT count(*) FROM paired, stacked")
 
 	var commits atomic.Int64
 	var done atomic.Bool
@@ -87,12 +90,29 @@ func TestLaggingViewsAreReadAtTheirTargets(t *testing.T) {
 		}
 	})
 	f.awaitEqual(func() []string {
-		return []string{"n=2", f.view("(SELECT count(*) AS n FROM nervix.relations WHERE status = 'lagging')")}
+		return []string{"n=4", f.view("(SELECT count(*) AS n FROM nervix.relations WHERE status = 'lagging')")}
 	})
 	const ranked, joined = "(SELECT n FROM ranked WHERE id = 0)", "(SELECT n FROM joined)"
-	for _, views := range [][2]string{{ranked, ranked}, {joined, joined}, {ranked, joined}} {
+	const paired, stacked = "(SELECT n FROM paired)", "(SELECT n FROM stacked)"
+	for _, views := range [][2]string{{ranked, ranked}, {joined, joined}, {ranked, joined}, {paired, stacked}} {
 		nodes.Equal(t, f.view(fmt.Sprintf(`(SELECT n >= %d AND n = %s AND n = %s AS ok
 			FROM (SELECT count(*) AS n FROM ids WHERE id < 0))`, commits.Load(), views[0], views[1])), "ok=true")
+	}
+}
+
+// Each group takes several steps, between which the other group and new rows wait.
+func TestLargeGroupsAreReadInSteps(t *testing.T) {
+	t.Parallel()
+	f := start(t)
+	const query = "SELECT k, md5(string_agg(id::TEXT, ',' ORDER BY id)) AS ids, mad(id) AS spread FROM t GROUP BY k"
+	f.Script("CREATE TABLE t (id BIGINT PRIMARY KEY, k BIGINT)", "CREATE VIEW large AS "+query)
+	for _, change := range []string{
+		"INSERT INTO t SELECT i, i % 2 FROM range(70000) r(i)",
+		"DELETE FROM t WHERE id < 100",
+		"UPDATE t SET k = 2 WHERE id % 1001 = 0",
+	} {
+		f.Do(change)
+		nodes.Equal(t, f.view("large"), f.view("("+query+")"))
 	}
 }
 

@@ -259,7 +259,7 @@ func (m *member) addTo(s *epoch.Summary) {
 	s.Cut.Extend(r.Cut)
 	for relay, readers := range m.port.operator.Load().Next {
 		stillLoading := r.MayBeLoading && !m.port.group.leadToReadable(readers, map[ident.Name]bool{})
-		if r.Loading && !r.AtTarget || stillLoading || slices.Contains(r.LoadingRelays, relay) {
+		if r.Loading && r.Revision == 0 || stillLoading || slices.Contains(r.LoadingRelays, relay) {
 			for _, name := range readers {
 				s.Loading[name] = s.Loading[name].Or(m.delay("it is loading"))
 			}

@@ -1,0 +1,135 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package epoch
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/nervix-go/nervix/host/kernel/ident"
+)
+
+// target describes the operators that work toward the same epoch.
+type target struct {
+	id TargetID
+	// revisers lists the lagging operators that have all input of that epoch. They defer the rest.
+	revisers []ident.Name
+	cost     RevisionCost
+	// readers has all operators downstream of them.
+	readers map[ident.Name]bool
+
+	// members has the revisers, and the readers that can be given exactly the rows of the epoch.
+	// deferred has State.DeferredInputs for those readers, and tables the result tables among them.
+	members  map[ident.Name]bool
+	deferred map[ident.Name][]int
+	tables   []ident.Name
+	// needsRejoin means that some reader advances only when the revisers are current.
+	needsRejoin bool
+}
+
+func (t *target) sharesReader(other *target) bool {
+	for name := range t.readers {
+		if other.readers[name] {
+			return true
+		}
+	}
+	return false
+}
+
+// planTargets returns targets without an ID for the revising operators that have none.
+func (c *Coordinator) planTargets() (planned []*target) {
+	for _, name := range slices.Sorted(maps.Keys(c.targets.revisions)) {
+		cost := c.targets.revisions[name].Cost
+		if cost == NoRevision || c.isBehind(name) || c.targetOf(name) != nil {
+			continue
+		}
+		t := &target{revisers: []ident.Name{name}, cost: cost, readers: make(map[ident.Name]bool)}
+		c.addDownstream(t.readers, name)
+
+		// Merge it with the earlier ones that lead to the same views.
+		var separate []*target
+		for _, other := range planned {
+			if !t.sharesReader(other) {
+				separate = append(separate, other)
+				continue
+			}
+			t.revisers, t.cost = append(t.revisers, other.revisers...), max(t.cost, other.cost)
+			maps.Copy(t.readers, other.readers)
+		}
+		planned = append(separate, t)
+	}
+	for _, t := range planned {
+		c.findMembers(t)
+	}
+	return planned
+}
+
+// findMembers completes a target that has its revisers and readers.
+func (c *Coordinator) findMembers(t *target) {
+	t.members, t.deferred = make(map[ident.Name]bool), make(map[ident.Name][]int)
+	for _, name := range t.revisers {
+		t.members[name] = true
+		t.needsRejoin = t.needsRejoin || c.group.LookupInputs[name] || c.targets.missed[name]
+	}
+	upstreamFirst := slices.SortedFunc(maps.Keys(t.readers), func(a, b ident.Name) int {
+		return cmp.Compare(c.group.Operators[a].Level, c.group.Operators[b].Level)
+	})
+	for _, name := range upstreamFirst {
+		t.needsRejoin = t.needsRejoin || c.group.LookupInputs[name] || c.group.Rebuilding[name]
+		if c.group.Rebuilding[name] || c.targetOf(name) != nil || !c.otherInputsAreComplete(t, name) {
+			continue
+		}
+		inputs, ok := c.inputsToDefer(t, name)
+		if !ok {
+			t.needsRejoin = true
+			continue
+		}
+		t.members[name], t.deferred[name] = true, inputs
+		if c.group.Operators[name].Table != "" {
+			t.tables = append(t.tables, name)
+		}
+	}
+}
+
+// otherInputsAreComplete reports whether a reader has exactly the rows of the last epoch from its
+// producers outside the target.
+func (c *Coordinator) otherInputsAreComplete(t *target, reader ident.Name) bool {
+	return !slices.ContainsFunc(c.producersOf(reader), func(producer ident.Name) bool {
+		_, stalled := c.state.Stalled[producer]
+		_, lags := c.targets.revisions[producer]
+		return !t.members[producer] && (stalled || lags || c.isBehind(producer) || c.targets.incomplete[reader])
+	})
+}
+
+// inputsToDefer returns the inputs of a reader that have producers outside the target. ok is false
+// if it cannot defer their rows without also deferring those of a member.
+func (c *Coordinator) inputsToDefer(t *target, reader ident.Name) (inputs []int, ok bool) {
+	isMember := func(name ident.Name) bool { return t.members[name] }
+	isOutside := func(name ident.Name) bool { return !t.members[name] }
+	for i, producers := range c.group.DeferrableInputs[reader] {
+		if !slices.ContainsFunc(producers, isOutside) {
+			continue
+		}
+		if slices.ContainsFunc(producers, isMember) {
+			return nil, false
+		}
+		inputs = append(inputs, i)
+	}
+	covered := len(inputs) > 0 || !slices.ContainsFunc(c.producersOf(reader), isOutside)
+	return inputs, covered && !c.group.Operators[reader].Ungated
+}
+
+// producersOf returns the operators that have a reader in their Operator.Next.
+func (c *Coordinator) producersOf(reader ident.Name) []ident.Name {
+	set := &c.targets
+	if set.producers == nil {
+		set.producers = make(map[ident.Name][]ident.Name)
+		for name, op := range c.group.Operators {
+			for _, next := range slices.Concat(slices.Collect(maps.Values(op.Next))...) {
+				set.producers[next] = append(set.producers[next], name)
+			}
+		}
+	}
+	return set.producers[reader]
+}
