@@ -37,6 +37,7 @@ func keyedKindOf(c Config, k ident.Kind, specOf func(site) stateful.Spec) kind {
 			config.MayLag, config.LagLimits = s.instance.mayLag, c.LagLimits
 			config.Published, config.LookupLags = s.instance.publishedDownstream, s.instance.lookupLags
 			config.DiskLow, config.LagsForever = s.x.engine.diskLow, s.inDiscardedView()
+			config.StoreBusy = s.x.engine.config.Store.YieldToMerges
 			config.Missed = s.missed()
 			config.Upgrading = s.x.engine.upgrading.Load
 			config.Discarded = s.x.engine.discarding.Load

@@ -147,6 +147,7 @@ func (c *Coordinator) Update(now vtime.Mono) Update {
 func (c *Coordinator) Step(now vtime.Mono) (a Actions) {
 	c.updateThrottled()
 	c.updateLagReasons()
+	c.updateWrittenIn()
 	if !c.publishing {
 		c.recover(now)
 		switch c.state.Phase {
@@ -192,6 +193,15 @@ func (c *Coordinator) updateBacklogged(now vtime.Mono) (left time.Duration) {
 	c.changed = c.changed || backlogged != c.state.Backlogged
 	c.state.Backlogged = backlogged
 	return left
+}
+
+// updateWrittenIn sets State.WrittenIn.
+func (c *Coordinator) updateWrittenIn() {
+	for s := range c.answers {
+		if s.Writing && c.state.WrittenIn != c.state.Epoch {
+			c.state.WrittenIn, c.changed = c.state.Epoch, true
+		}
+	}
 }
 
 // updateThrottled sets State.Throttled to the union of what the shards ask for.

@@ -83,6 +83,8 @@ type State struct {
 	DeferredInputs map[ident.Name][]int `json:",omitempty"`
 	// Backlogged means that a member has recently reported a backlog. Background work then slows down.
 	Backlogged bool `json:",omitempty"`
+	// WrittenIn is the last epoch for which a writer has waited. Background work yields to writers.
+	WrittenIn Number `json:",omitempty"`
 	// Views has the result tables of the group that differ from Common, by the name of the operator. Common
 	// is zero unless Group.SharesRecord is set.
 	Views  map[ident.Name]View `json:",omitempty"`
@@ -129,6 +131,8 @@ type Report struct {
 	Backlog bool
 	// Flush asks for the open epoch to be closed in spite of a backlog.
 	Flush bool
+	// Writing means that a writer waits for the end of the epoch. It also counts in later rounds.
+	Writing bool
 	// Rows counts the rows that an operator has applied in the epoch, and Marked the keys that it has to
 	// visit when it is drained.
 	Rows   int64

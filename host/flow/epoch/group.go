@@ -116,6 +116,8 @@ type Summary struct {
 	// Flush asks for pending changes to be published at once.
 	Flush        bool  `json:",omitempty"`
 	Rows, Marked int64 `json:",omitempty"`
+	// Writing is Report.Writing.
+	Writing bool `json:",omitempty"`
 	// Time is the domain time at which the shard learned that the epoch closes.
 	Time int64 `json:",omitempty"`
 	// Cut has the furthest positions of the gates.

@@ -59,3 +59,11 @@ func (l *Lane) Load() Load {
 		Admitted: d.taken + uint64(waiting), Completed: d.taken - uint64(d.round), Queued: d.queued, Busy: d.busy,
 	}
 }
+
+// AllBusy returns the sum of Load.Busy over the lanes of l's executor.
+func (l *Lane) AllBusy() (sum time.Duration) {
+	for _, lane := range l.exec.lanes {
+		sum += lane.Load().Busy
+	}
+	return sum
+}

@@ -61,16 +61,17 @@ const (
 // Spec returns the description of an aggregator for the driver.
 func Spec(plan *model.Aggregator) stateful.Spec {
 	spec := stateful.RelationalSpec(&plan.Relational, func() stateful.Machine { return newMachine(plan) })
-	spec.IgnoresOrigins = true
+	spec.IgnoresOrigins, spec.Proportional = true, true
 	spec.Extension = feed.NewSpec(&plan.Relational)
 	for _, a := range plan.Accumulators {
 		if a.Set != nil {
 			spec.EntryBytes += int64(a.Set.Size())
 		}
 		// Only these aggregates may read their whole group for one result.
-		spec.Revises = spec.Revises || a.Kind == model.SQLAggregate && plan.Rows.Weighted() && !plan.EventTime
+		spec.Proportional = spec.Proportional && a.Kind != model.SQLAggregate
 	}
-	spec.Commutes = spec.Revises
+	spec.Commutes = plan.Rows.Weighted() && !plan.EventTime
+	spec.Revises = spec.Commutes
 	return spec
 }
 

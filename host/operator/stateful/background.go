@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
+	"github.com/nervix-go/nervix/host/flow/epoch"
 	"github.com/nervix-go/nervix/host/flow/lanes"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 )
@@ -18,19 +19,101 @@ const (
 	maxBackgroundDelay    = time.Second
 )
 
-// runBackground runs a step that copies or compares stored rows for a view that is not in use yet. It reports false
-// if the step has to wait, and arm then sets a timer.
-func (u *unit) runBackground(l *lanes.Lane, now vtime.Logical, f func(*Step)) bool {
-	if u.epoch == nil || !u.epoch.Backlogged {
-		u.run(l, now, f)
+// A commit passes through the lanes many times, and waits for the running step each time. So while
+// there are writers, other work runs in short steps, and only if the lanes have had idle time. That
+// also accounts for the work that its results cause downstream.
+const (
+	// writerMemory is how long after the last writer this continues.
+	writerMemory = 50 * time.Millisecond
+	// stepSlice is the time after which such a step yields.
+	stepSlice = 500 * time.Microsecond
+	// The next follows after busyFactor times the lanes' work since its start, or after maxSliceDelay.
+	busyFactor    = 3
+	maxSliceDelay = 20 * time.Millisecond
+)
+
+// writerPacing is what a unit needs to yield to the writers of its group.
+type writerPacing struct {
+	// writtenIn is epoch.State.WrittenIn, which was last current at writtenAt.
+	writtenIn epoch.Number
+	writtenAt vtime.Mono
+	// active means that there are writers in the current Run.
+	active bool
+	// slicing is set during a step that ends after stepSlice.
+	slicing bool
+	// resumeAt is the earliest time of the next step without Task.Background.
+	resumeAt vtime.Mono
+	// stepAt is when the last paced step began, and busy is lanes.Lane.AllBusy at that time.
+	stepAt vtime.Mono
+	busy   time.Duration
+}
+
+// follow sets p.active. state may be nil.
+func (p *writerPacing) follow(state *epoch.State, now vtime.Mono) {
+	if state == nil || state.WrittenIn == 0 {
+		p.active = false
+		return
+	}
+	justPublished := state.WrittenIn != p.writtenIn && state.WrittenIn+1 == state.Epoch
+	if state.WrittenIn == state.Epoch || justPublished {
+		p.writtenIn, p.writtenAt = state.WrittenIn, now
+	}
+	p.active = p.writtenIn != 0 && now.Sub(p.writtenAt) < writerMemory
+}
+
+// nextStep returns the earliest time of the next paced step, given lanes.Lane.AllBusy.
+func (p *writerPacing) nextStep(busy time.Duration) vtime.Mono {
+	return p.stepAt.Add(min(busyFactor*(busy-p.busy), maxSliceDelay))
+}
+
+// runPaced runs a step for which no commit waits. It reports false if the step has to wait, and arm
+// then sets a timer.
+func (u *unit) runPaced(l *lanes.Lane, now vtime.Logical, task Task) bool {
+	p := &u.pacing
+	backlogged := task.Background && u.epoch != nil && u.epoch.Backlogged
+	if !p.active && !backlogged {
+		u.run(l, now, task.Run)
 		return true
 	}
-	if l.Now().Before(u.backgroundAt) {
+	began := osclock.Mono()
+	waits := began.Before(p.resumeAt)
+	if task.Background {
+		waits = backlogged && began.Before(u.backgroundAt) || p.active && u.yieldsToWriters(began)
+	}
+	if waits {
 		return false
 	}
-	began := osclock.Mono()
-	u.run(l, now, f)
-	ended := osclock.Mono()
-	u.backgroundAt = ended.Add(min(backgroundDelayFactor*ended.Sub(began), maxBackgroundDelay))
+
+	p.slicing = p.active
+	u.run(l, now, task.Run)
+	p.slicing = false
+	took := osclock.Mono().Sub(began)
+
+	// Passes and the expiry of versions must keep up with the writers, however busy the lanes are.
+	// So they get a fixed share.
+	if task.Background {
+		p.stepAt, p.busy = began, l.AllBusy()
+	} else if took >= stepSlice {
+		p.resumeAt = began.Add(min(busyFactor*took, maxSliceDelay))
+	}
+	if backlogged {
+		u.backgroundAt = began.Add(took + min(backgroundDelayFactor*took, maxBackgroundDelay))
+	}
 	return true
+}
+
+// yieldsToWriters reports whether a paced step has to wait, and then sets u.backgroundAt.
+func (u *unit) yieldsToWriters(now vtime.Mono) bool {
+	p := &u.pacing
+	if p.stepAt == (vtime.Mono{}) || now.Sub(p.stepAt) >= maxBackgroundDelay {
+		return false
+	}
+	next := p.nextStep(u.lane.AllBusy())
+	if busy := u.op.config.StoreBusy; !now.Before(next) && busy != nil && busy() {
+		next = now.Add(maxSliceDelay)
+	}
+	if now.Before(next) {
+		u.backgroundAt = next
+	}
+	return now.Before(next)
 }

@@ -61,7 +61,7 @@ func (u *unit) readerIsSlow() bool {
 func (u *unit) passInput(l *lanes.Lane, now vtime.Logical) bool {
 	b := &u.lag.buffer
 	limit := int(firstRows + max(u.lag.taken-b.sent, 0) - b.sent)
-	if mayLag := u.op.config.MayLag; limit < u.input.In.Rows() && (mayLag == nil || !mayLag()) {
+	if limit < u.input.In.Rows() && !u.mayLag() {
 		limit = u.input.In.Rows()
 	}
 	if limit <= 0 {

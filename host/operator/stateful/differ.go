@@ -175,6 +175,10 @@ func (u *unit) defersChanges(spilled bool) bool {
 	if u.group.stage != collecting || !u.changes.started || u.lag.active {
 		return false
 	}
+	// A table that is loading would otherwise send all its rows in one drain, for which commits wait.
+	if u.spec.StoresEpochs && u.epoch.Loading[u.op.built.Ref.Name] && u.mayLag() {
+		return false
+	}
 	// Entries that wait could be spilled, and would have to be read again.
 	return !spilled
 }
@@ -187,7 +191,9 @@ func (u *unit) emitChanges(l *lanes.Lane, now vtime.Logical) bool {
 	if u.tracker != nil && u.changes.started && u.tracker.BlocksMarks(u.conditions()) {
 		return false
 	}
+	u.pacing.slicing = u.pacing.active && u.lag.active
 	u.run(l, now, u.emitDifferences)
+	u.pacing.slicing = false
 	u.gathering.epochBound = u.spec.StoresEpochs
 	if !u.hasChanges() {
 		u.changes.keys = 0

@@ -70,6 +70,7 @@ func (u *unit) followEpoch() {
 		u.lag.beginEpoch(u.lane.Now())
 	}
 	u.epoch = state
+	u.pacing.follow(state, u.lane.Now())
 	if spec := &u.op.config.Spec; spec.Commutes && !spec.Buffers {
 		u.followTarget()
 	}
@@ -131,6 +132,7 @@ func (u *unit) reportEpoch(mayIdle bool) {
 	if s.deferring && !rebuilding {
 		r.Marked = u.changes.keys
 	}
+	r.Writing = u.op.config.Spec.TakesCalls && (len(u.calls) > 0 || u.callGroup.epoch == u.epoch.Epoch)
 	r.Congestion = u.updateCongestion()
 	g.backlog = g.role.Ungated && r.Pending && u.epoch.Phase == epoch.Open && u.op.config.Upstream.Lag() == origin.Behind
 	r.Backlog = g.backlog

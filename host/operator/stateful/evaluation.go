@@ -51,8 +51,7 @@ func (e *Evaluation) Cancel() { e.call.cancelled.Store(true) }
 
 // allowEvaluations sets the result of Step.MayDetach for a machine that is no Runner.
 func (u *unit) allowEvaluations() {
-	mayLag := u.op.config.MayLag
-	if u.spec.Commutes && u.op.built.SlowCalls && u.epoch != nil && mayLag != nil && mayLag() {
+	if u.spec.Commutes && u.op.built.SlowCalls && u.epoch != nil && u.mayLag() {
 		u.step.detacher = u
 	}
 }

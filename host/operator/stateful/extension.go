@@ -84,7 +84,7 @@ const (
 type Task struct {
 	// Run does a bounded amount of work. It is nil if there is none.
 	Run func(*Step)
-	// Background lets the driver put the task off while the sources have a backlog. It then does not
+	// Background lets the driver put the task off for writers or a backlog of the sources. It then does not
 	// call Run, and asks again later.
 	Background bool
 }
@@ -98,6 +98,8 @@ type Conditions struct {
 	Paused bool
 	// Draining means that it has all input of the epoch, and takes no more before the next.
 	Draining bool
+	// HasWriters means that commits are waiting for the epochs, and so for the results in flight.
+	HasWriters bool
 	// HasMarks means that the machine is a Differ with something to emit.
 	HasMarks bool
 	// OutboxBytes is the size of the unacknowledged results, and BlockingBytes the part of it that

@@ -22,6 +22,7 @@ func (u *unit) conditions() Conditions {
 		Now:           u.lane.Now(),
 		Paused:        u.stopped(),
 		Draining:      u.group.stage == draining || u.group.stage == sealed,
+		HasWriters:    u.pacing.active,
 		HasMarks:      u.hasChanges(),
 		OutboxBytes:   u.outbox.bytes,
 		BlockingBytes: u.blockingBytes(),
@@ -44,19 +45,17 @@ func (u *unit) runTask(l *lanes.Lane, now vtime.Logical, turn Turn) (more bool) 
 	switch {
 	case task.Run == nil:
 		return false
-	case task.Background:
-		return u.runBackground(l, now, task.Run)
 	case turn == Optional:
 		// The round is committed, but must not count as one that a drain waits for.
 		stepped := u.gathering.stepped
-		u.run(l, now, task.Run)
-		u.gathering.stepped = stepped
-		u.gathering.optional = true
-		u.wake()
+		if u.runPaced(l, now, task) {
+			u.gathering.stepped = stepped
+			u.gathering.optional = true
+			u.wake()
+		}
 		return false
 	default:
-		u.run(l, now, task.Run)
-		return true
+		return u.runPaced(l, now, task)
 	}
 }
 

@@ -50,6 +50,7 @@ const (
 	rankerReason      = "it lags behind its input, because a row changes the ranks or window functions of many others"
 	orderedJoinReason = "it lags behind its inputs, because a row changes the matches of many others"
 	aggregatorReason  = "it lags behind its input, because an aggregate reads a large group again for each change"
+	bulkReason        = "it lags behind its input, because it is storing the results of many new rows"
 	followerReason    = "it lags behind its inputs, because it reads a ranking or aggregate that lags"
 	expanderReason    = "it lags behind its input, because a series or UNNEST makes many rows from each row"
 )
@@ -99,6 +100,8 @@ func (g *lagState) owesWork(limits LagLimits) bool {
 
 func (o *Operator) lagLimits() LagLimits { return cmp.Or(o.config.LagLimits, DefaultLagLimits) }
 
+func (u *unit) mayLag() bool { return u.op.config.MayLag != nil && u.op.config.MayLag() }
+
 // HoldQueue keeps the units that lag from working through their queues until release is called. They still
 // take input, and their queues do not make the operator busy.
 func (o *Operator) HoldQueue() (release func()) {
@@ -123,7 +126,7 @@ func (u *unit) lags(now vtime.Logical) bool {
 	hasInput := u.input.In != nil && u.group.stage == collecting
 	overworked := u.epoch != nil && (slowFunction || u.exceedsWorkLimit())
 	backsOff := hasInput && g.backoff.active(u.lane.Now()) && !u.awaitsPublication()
-	if (overworked || backsOff) && (config.MayLag == nil || !config.MayLag()) {
+	if (overworked || backsOff) && !u.mayLag() {
 		overworked, backsOff, g.work = false, false, 0
 	}
 	if overworked && !config.Spec.Buffers && !u.epoch.Loading[u.op.built.Ref.Name] { // a commit has waited
@@ -141,7 +144,7 @@ func (u *unit) lags(now vtime.Logical) bool {
 // countWork adds the work of a finished step to that of the epoch.
 func (u *unit) countWork(s *Step) {
 	if u.spec.Revises {
-		for i := range s.Results {
+		for i := 0; i < len(s.Results) && !u.spec.Proportional; i++ {
 			s.Work += int64(s.Results[i].Rows)
 		}
 		u.lag.revision.work += s.Work
@@ -152,6 +155,9 @@ func (u *unit) countWork(s *Step) {
 
 // exceedsWorkLimit reports whether a current unit has done too much in the open epoch.
 func (u *unit) exceedsWorkLimit() bool {
+	if u.hasEarlierMarks() {
+		return true
+	}
 	limits := u.op.lagLimits()
 	excess := u.lag.work - limits.PerRow*u.group.rows
 	if u.op.config.Spec.Revises && excess > limits.PerEpoch/revisionDivisor {
@@ -207,7 +213,8 @@ func (u *unit) workBehind(l *lanes.Lane, now vtime.Logical) (more bool) {
 	}
 	owed := draining && !held && owesWork(u.op.lagLimits())
 	u.group.exhausted = !owed
-	if held || !owed && l.Now().Before(u.backgroundAt) && !u.revisionEnds() {
+	waits := l.Now().Before(u.backgroundAt) || u.pacing.active && u.yieldsToWriters(l.Now())
+	if held || !owed && waits && !u.revisionEnds() {
 		return false
 	}
 	if u.outbox.bytes >= maxLagOutboxBytes {
@@ -222,7 +229,9 @@ func (u *unit) workBehind(l *lanes.Lane, now vtime.Logical) (more bool) {
 		}
 		return true
 	}
-	if began.Sub(g.epochAt) < lagPacing {
+	if u.pacing.active && u.spec.Proportional { // its results cost more than its steps
+		u.pacing.stepAt, u.pacing.busy = began, l.AllBusy()
+	} else if began.Sub(g.epochAt) < lagPacing {
 		ended := osclock.Mono()
 		delay := min(backgroundDelayFactor*ended.Sub(began), maxBackgroundDelay)
 		u.backgroundAt = ended.Add(max(delay, minTimerWait))
@@ -253,6 +262,8 @@ func (u *unit) queueLagReason() string {
 		return expanderReason
 	case u.op.built.Ref.Kind == ident.KindRanker:
 		return rankerReason
+	case config.Spec.Proportional:
+		return bulkReason
 	case u.op.built.Ref.Kind == ident.KindAggregator:
 		return aggregatorReason
 	case config.Spec.Revises:

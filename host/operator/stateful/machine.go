@@ -78,6 +78,9 @@ type Spec struct {
 	// Revises, with Commutes, means that a row can change the results of many stored rows. The machine may defer
 	// that as a Differ, or with Step.Again. Each of its results counts as Step.Work.
 	Revises bool
+	// Proportional, with Revises, means that a row changes at most one result. The operator then lags
+	// only to emit those of earlier epochs.
+	Proportional bool
 	// Buffers, with Commutes, makes the operator lag when its reader is slow to apply the results.
 	Buffers bool
 	// IgnoresOrigins means that Input.Origins may be nil.
@@ -233,6 +236,9 @@ type Step struct {
 	oversizedSketch bool
 	// oversizedRows is set by AdmitRows, and yielded by Yield.
 	oversizedRows, yielded bool
+	// sliceEnd, unless it is zero, is when the step should yield. polls counts the calls of ShouldYield.
+	sliceEnd vtime.Mono
+	polls    uint8
 	// short makes the step full after one result. queuesInput makes it full at once, so Finish does no deferred work.
 	short, queuesInput bool
 	// routeGrowth is that of the Operator, and routedBytes what the routes make of the results that were cut.

@@ -7,11 +7,13 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/expr"
 	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/heap"
 	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/operator/runtime"
 )
@@ -27,7 +29,18 @@ const (
 // ShouldYield reports whether the step has so many results or changes that the machine should leave the
 // remaining work to another one. It may be true from the start, so the machine must make some progress first.
 func (s *Step) ShouldYield() bool {
-	return s.yielded || s.Full() || s.tables != nil && s.tables.CommitDue()
+	return s.yielded || s.Full() || s.tables != nil && s.tables.CommitDue() ||
+		s.Sliced() && s.sliceEnded()
+}
+
+// Sliced reports whether ShouldYield becomes true after a short time, because writers are waiting.
+func (s *Step) Sliced() bool { return s.sliceEnd != (vtime.Mono{}) }
+
+// sliceEnded reads the clock only in some calls, since that can take longer than a row.
+func (s *Step) sliceEnded() bool {
+	s.polls++
+	s.yielded = s.polls%16 == 0 && s.sliceEnd.Before(osclock.Mono())
+	return s.yielded
 }
 
 // Yield makes ShouldYield true, for a step that has worked long but has few results and changes.

@@ -54,6 +54,8 @@ type Config struct {
 	LookupLags func() bool
 	// DiskLow, if set, reports that a unit that lags must not add to its views.
 	DiskLow func() bool
+	// StoreBusy, if set, reports whether background work must wait so that the commits of writers need not.
+	StoreBusy func() bool
 	// LagsForever makes an operator with Spec.Commutes drop its input; see ast.ViewChanges.Discarded.
 	LagsForever bool
 	// Unwritten is set if the store is discarded with the process. Under Spec.DefersWrites, changes are then

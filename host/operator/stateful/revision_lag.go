@@ -20,6 +20,9 @@ import (
 // much longer than a pair of a join.
 const revisionDivisor = 64
 
+// earlierMarksDivisor does the same for hasEarlierMarks, which knows of the work in advance.
+const earlierMarksDivisor = 256
+
 // backgroundCycles lets a short burst of commits pass without any of them waiting.
 const backgroundCycles = 2
 
@@ -43,6 +46,16 @@ func (g *lagState) owesRevision(limits LagLimits) bool {
 	}
 	keptBehind := r.cycles >= backgroundCycles && g.queued > 0 && !g.target.set
 	return keptBehind && max(r.work, r.lastWork) < limit && g.work < 2*limit
+}
+
+// hasEarlierMarks reports whether writers wait for the unit to emit many keys that it has marked in
+// earlier epochs. That happens at the end of a backfill, a large transaction or a lag upstream.
+func (u *unit) hasEarlierMarks() bool {
+	if u.changes == nil || u.group.stage != draining || !u.pacing.active {
+		return false
+	}
+	marks := max(u.changes.keys, u.state.Count(tableChanged)) // a restart forgets the former
+	return marks-u.group.rows > u.op.lagLimits().PerEpoch/earlierMarksDivisor
 }
 
 // revisionCost returns epoch.Report.Revision.
@@ -78,7 +91,7 @@ func (u *unit) awaitsPublication() bool {
 // A large batch is exempt, because the machine would sort its remaining rows again for each step.
 func (u *unit) revisesInShortSteps() bool {
 	largeBatch := u.input.In != nil && u.input.In.Rows() > maxTakenRows
-	return u.lag.active || u.region != nil && !largeBatch
+	return u.lag.active || u.region != nil && !largeBatch && !u.spec.Proportional
 }
 
 // continueCycle runs the next step of a cycle whose timers have fired. It reports false if the unit has caught up.

@@ -120,8 +120,8 @@ func (u *unit) workOrLag(l *lanes.Lane, now vtime.Logical) (more bool) {
 	if _, ok := u.machine.(Runner); !ok {
 		return u.work(l, now)
 	}
-	r, mayLag := &u.runner, u.op.config.MayLag
-	r.allowed = u.epoch != nil && mayLag != nil && mayLag()
+	r := &u.runner
+	r.allowed = u.epoch != nil && u.mayLag()
 	more = u.work(l, now)
 	if u.group.stage == sealed { // what the unit has reported holds for the rest of the epoch
 		r.behind, r.delaying = false, false

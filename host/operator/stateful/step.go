@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/flow/lanes"
 	"github.com/nervix-go/nervix/host/flow/origin"
 	"github.com/nervix-go/nervix/host/kernel/batch"
@@ -41,6 +42,9 @@ func (u *unit) run(l *lanes.Lane, now vtime.Logical, f func(*Step)) {
 	s.routeGrowth = u.op.routeGrowth.Load()
 	s.yielded = u.lag.active && u.spec.Commutes && !u.spec.Revises
 	s.short = u.spec.Revises && u.revisesInShortSteps()
+	if u.pacing.slicing {
+		s.sliceEnd = osclock.Mono().Add(stepSlice)
+	}
 	s.Upgrading = u.op.config.Upgrading != nil && u.op.config.Upgrading()
 	s.Temporary = u.op.config.Unwritten != nil
 	if u.spec.Retain > 0 {

@@ -67,7 +67,8 @@ type unit struct {
 	unwritten             bool // the unit is counted in Config.Unwritten
 	backlog               backlog
 	idleAt                vtime.Mono // see runIdle
-	backgroundAt          vtime.Mono // see runBackground
+	backgroundAt          vtime.Mono // see runPaced
+	pacing                writerPacing
 	outbox                outbox
 	flights               []*flight
 	calls                 []*call
@@ -148,6 +149,9 @@ func newUnit(o *Operator, index, partitions int, b *runtime.Branch) *unit {
 func (u *unit) start(l *lanes.Lane, r *restored) {
 	u.stateMu.Lock()
 	u.state = r.state
+	for _, t := range [...]keyed.Table{tableChanged, tableQueued, SharedExtensionTable} {
+		u.state.ExpectScans(t)
+	}
 	u.stateMu.Unlock()
 	u.updateFollowing()
 	u.log = r.log
@@ -421,8 +425,10 @@ func (u *unit) arm(l *lanes.Lane) {
 	if left, ok := u.catchUp.wait(l.Now()); ok {
 		wait = min(wait, max(left, minTimerWait))
 	}
-	if u.backgroundAt != (vtime.Mono{}) && l.Now().Before(u.backgroundAt) {
-		wait = min(wait, u.backgroundAt.Sub(l.Now()))
+	for _, at := range [...]vtime.Mono{u.backgroundAt, u.pacing.resumeAt} {
+		if at != (vtime.Mono{}) && l.Now().Before(at) {
+			wait = min(wait, at.Sub(l.Now()))
+		}
 	}
 	if u.epoch != nil && u.group.backlog || u.runner.allowed && u.runner.behind && !u.lag.active {
 		wait = min(wait, lagPoll)

@@ -212,21 +212,28 @@ type QueuedKey struct {
 // HandoverStepKeys bounds the keys that a step visits for a handover, which shares its lane with other views.
 const HandoverStepKeys = 4096
 
+// slicedStepKeys is about how many keys a step visits while it yields to writers.
+const slicedStepKeys = 256
+
 // peek returns, sorted, the first HandoverStepKeys of the unsentKeys that take would visit.
 func (q *passQueue) peek(s *stateful.Step, n epoch.Number) (keys []QueuedKey) {
 	from, to := []byte{byte(unsentKeys)}, []byte{byte(unsentKeys + 1)}
+	limit := HandoverStepKeys
+	if s.Sliced() {
+		limit = slicedStepKeys
+	}
 	collect := func(key, value []byte) bool {
 		if epoch.Number(binary.BigEndian.Uint64(key[1:])) > n {
 			return false
 		}
 		r := stateful.ValueReader{Rest: bytes.Clone(value)}
-		for len(r.Rest) > 0 && !r.Failed && len(keys) < HandoverStepKeys {
+		for len(r.Rest) > 0 && !r.Failed && len(keys) < limit {
 			keys = append(keys, QueuedKey{keyed.Branch(r.Fixed()), r.Bytes()})
 		}
-		return len(keys) < HandoverStepKeys
+		return len(keys) < limit
 	}
 	for group, first := range q.first[unsentKeys] {
-		if first <= n && first != Current && len(keys) < HandoverStepKeys {
+		if first <= n && first != Current && len(keys) < limit {
 			s.State.Scan(keyed.Shared(uint8(group)), tablePasses, from, to, false, collect)
 		}
 	}

@@ -68,12 +68,16 @@ func (st *stage) NextTask(turn stateful.Turn, c stateful.Conditions) stateful.Ta
 	if turn != stateful.BeforeInput || c.Epoch == nil || c.Draining {
 		return stateful.Task{}
 	}
+	limit := min(chunksInFlight*st.lastChunkBytes, maxBytesInFlight)
+	if c.HasWriters {
+		limit /= chunksInFlight
+	}
 	for _, x := range st.transactions {
 		if x.deadline.Before(c.Now) {
 			x.receiving = false
 		}
-		if !x.receiving && c.OutboxBytes <= min(chunksInFlight*st.lastChunkBytes, maxBytesInFlight) {
-			return stateful.Task{Run: func(s *stateful.Step) { st.advance(s, x, c.Now) }}
+		if !x.receiving && c.OutboxBytes <= limit {
+			return stateful.Task{Run: func(s *stateful.Step) { st.advance(s, x, c.Now) }, Background: c.HasWriters}
 		}
 	}
 	return stateful.Task{}

@@ -2,6 +2,8 @@
 
 package keyed
 
+import "math"
+
 // Memory is freed and spilled only by a commit, and a change takes its size again in the delta. So a
 // lane may allocate 1/allowanceShare of its allowance between two commits, within these bounds.
 const (
@@ -50,4 +52,13 @@ func (s *Tables) Growth() int64 { return s.arena.bytes - s.growth.base + int64(s
 // HasRoom reports whether the lane could double its memory without spilling.
 func (s *Tables) HasRoom() bool {
 	return s.config.Log == nil || !s.spill.active && 2*s.memory() <= s.allowance()
+}
+
+// reclaimLimit returns the bytes of records that a commit may move. Chunks that were filled together
+// become sparse together, and a small commit must not pay for all of them. An idle one has no limit.
+func reclaimLimit(deltaBytes int) int {
+	if deltaBytes == 0 {
+		return math.MaxInt
+	}
+	return 64<<10 + 2*deltaBytes
 }

@@ -61,3 +61,11 @@ func (s *Tables) removeSorted(key []byte) {
 		s.setBytes += set.remove(key)
 	}
 }
+
+// ExpectScans keeps an empty table sorted from the start. Its first Scan would otherwise search the records
+// of all tables.
+func (s *Tables) ExpectScans(t Table) {
+	if s.counts[t] == 0 && s.traits[t].sorted {
+		s.beginKeySet(t)
+	}
+}

@@ -397,7 +397,7 @@ func (s *Tables) Commit(done func(error)) bool {
 	}
 	s.arena.dirty = append(s.arena.dirty, withheld...)
 	s.postponed = len(withheld) > 0
-	s.reclaim()
+	s.reclaim(reclaimLimit(len(delta)))
 	if log != nil {
 		s.limitMemory()
 	}
@@ -416,8 +416,9 @@ func (s *Tables) Commit(done func(error)) bool {
 }
 
 // reclaim frees the sparse chunks by moving their live records. A chunk waits while the Log still has
-// entries that its tombstones hide, or while its commit is postponed.
-func (s *Tables) reclaim() {
+// entries that its tombstones hide, or while its commit is postponed. So do those after the first
+// limit bytes of live records.
+func (s *Tables) reclaim(limit int) {
 	a, merged := &s.arena, s.merged()
 	list := a.sparse
 	a.sparse = nil
@@ -427,10 +428,11 @@ func (s *Tables) reclaim() {
 		if !c.isSparse() { // it was spilled, and its number may be in use again
 			continue
 		}
-		if c.sealed < len(c.data) || c.tombs > 0 && s.spill.active && c.delta > merged {
+		if c.sealed < len(c.data) || c.tombs > 0 && s.spill.active && c.delta > merged || limit < 0 && c.live > 0 {
 			a.noteIfSparse(n)
 			continue
 		}
+		limit -= int(c.live)
 		to, delta := tailMoved, c.delta
 		if delta <= merged {
 			to = tailMerged

@@ -21,6 +21,7 @@ import (
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/storage/keyed"
 	"github.com/nervix-go/nervix/host/storage/segment"
 )
@@ -70,6 +71,8 @@ type keyedDB struct {
 		files                           map[uint64]*deltaFile // by number
 		currentFile                     *deltaFile            // receives the next large deltas
 		queue                           []*commitRequest
+		pacedUntil                      vtime.Mono      // see mergePacer
+		behind                          *stream         // see YieldToMerges
 		shrink                          map[uint32]bool // slots whose space is to be reclaimed
 		committing, merging, compacting bool            // the worker is running
 

@@ -5,6 +5,8 @@ package state
 import (
 	"cmp"
 	"slices"
+
+	"github.com/nervix-go/nervix/host/clock/osclock"
 )
 
 // deltaWriter is a source of requests whose order matters: one opening of a stream, or one connection.
@@ -133,6 +135,7 @@ func (d *keyedDB) takeRound() (round []*commitRequest) {
 			round, bytes = append(round, r), bytes+r.bytes
 		}
 	}
+	d.updatePacingLocked(round, len(rest) > 0)
 	clear(d.mu.queue[len(rest):])
 	d.mu.queue, d.mu.committing = rest, len(round) > 0
 	return round
@@ -140,9 +143,11 @@ func (d *keyedDB) takeRound() (round []*commitRequest) {
 
 // awaitsMergeLocked reports whether a request must wait for merges, and requests them.
 func (d *keyedDB) awaitsMergeLocked(r *commitRequest) (waits bool) {
+	hasWriters := osclock.Mono().Before(d.mu.pacedUntil)
 	for i := range r.deltas {
 		st := r.deltas[i].stream
-		behind := !st.gone && st.err == nil && st.unmerged >= d.maxUnmerged(st)
+		incidental := hasWriters || len(r.deltas) > 1 && r.deltas[i].size() < incidentalDeltaBytes
+		behind := !st.gone && st.err == nil && st.unmerged >= d.maxUnmerged(st, incidental)
 		d.wantMergeLocked(st, behind)
 		waits = waits || behind
 	}
@@ -174,12 +179,19 @@ func (q *delayedRequests) precede(r *commitRequest) bool {
 		slices.ContainsFunc(r.deltas, func(w deltaWrite) bool { return q.streams[w.stream] })
 }
 
+// incidentalDeltaBytes is the size up to which a delta should not delay the others of its request. It adds
+// little to the backlog of its stream, and writers may be waiting for them.
+const incidentalDeltaBytes = 1 << 20
+
 // maxUnmerged returns the bytes of unmerged deltas at which the commits of a stream wait. Their entries
 // cannot be spilled, so it is small while the streams together are far above their memory limit.
-func (d *keyedDB) maxUnmerged(st *stream) int {
+func (d *keyedDB) maxUnmerged(st *stream, incidental bool) int {
 	const scarce = 256 << 10
 	if limit := d.options.KeyedMemory; d.memory.Load()-limit > limit/2 {
 		return min(2*d.options.mergeBytes(), scarce)
+	}
+	if incidental {
+		return (maxMergeBacklog + 2) * d.options.mergeBytes()
 	}
 	return d.mergeThreshold(st) + d.options.mergeBytes()
 }

@@ -28,7 +28,7 @@ const (
 	manifestVersion   = 1
 	mergedStampBytes  = 16
 	// segmentSyncBytes bounds the unsynced part of a segment, for which a commit may have to wait.
-	segmentSyncBytes = 16 << 20
+	segmentSyncBytes = 4 << 20
 )
 
 func segmentFileName(number uint64) string {
@@ -166,6 +166,7 @@ func (d *keyedDB) loadManifest(b []byte) (*version, error) {
 // segmentOutput is a segment that is being written. Its owner must call release, after installing it
 // or to discard it. A failed write fails the store.
 type segmentOutput struct {
+	pacer mergePacer
 	*segment.Writer
 	d            *keyedDB
 	file         *segmentFile
@@ -180,9 +181,15 @@ func (d *keyedDB) createSegment(interrupt func() error) *segmentOutput {
 	number := d.lastFile.Add(1)
 	// The freezer returns no error. It fails the store instead, which Write reports.
 	file, _ := d.fs.OpenReadWrite(d.fs.PathJoin(d.dir, segmentFileName(number)), vfs.WriteCategoryUnspecified)
-	o := &segmentOutput{d: d, file: &segmentFile{File: file, number: number}, interrupt: interrupt}
+	o := &segmentOutput{pacer: mergePacer{d: d}, d: d, file: &segmentFile{File: file, number: number}, interrupt: interrupt}
 	o.Writer = segment.NewWriter(o)
 	return o
+}
+
+// Add is segment.Writer.Add, with pauses for transactions.
+func (o *segmentOutput) Add(key, value []byte, deleted bool) error {
+	o.pacer.paceEntry()
+	return o.Writer.Add(key, value, deleted)
 }
 
 // Write implements io.Writer. It fails with state.closed once the store is closing.
@@ -190,6 +197,7 @@ func (o *segmentOutput) Write(p []byte) (int, error) {
 	if o.d.closing.Err() != nil {
 		return 0, errClosed()
 	}
+	o.pacer.pace()
 	n, err := o.file.WriteAt(p, o.size)
 	o.size += int64(n)
 	if err == nil && o.size-o.synced >= segmentSyncBytes {

@@ -104,12 +104,12 @@ func TestLaggingViewsAreReadAtTheirTargets(t *testing.T) {
 func TestLargeGroupsAreReadInSteps(t *testing.T) {
 	t.Parallel()
 	f := start(t)
-	const query = "SELECT k, md5(string_agg(id::TEXT, ',' ORDER BY id)) AS ids, mad(id) AS spread FROM t GROUP BY k"
-	f.Script("CREATE TABLE t (id BIGINT PRIMARY KEY, k BIGINT)", "CREATE VIEW large AS "+query)
+	const query = "SELECT k, md5(string_agg(id::TEXT, ',' ORDER BY id)) AS ids, mad(id) AS spread FROM n GROUP BY k"
+	f.Script("CREATE TABLE n (id BIGINT PRIMARY KEY, k BIGINT)", "CREATE VIEW large AS "+query)
 	for _, change := range []string{
-		"INSERT INTO t SELECT i, i % 2 FROM range(70000) r(i)",
-		"DELETE FROM t WHERE id < 100",
-		"UPDATE t SET k = 2 WHERE id % 1001 = 0",
+		"INSERT INTO n SELECT i, i % 2 FROM range(70000) r(i)",
+		"DELETE FROM n WHERE id < 100",
+		"UPDATE n SET k = 2 WHERE id % 1001 = 0",
 	} {
 		f.Do(change)
 		nodes.Equal(t, f.view("large"), f.view("("+query+")"))

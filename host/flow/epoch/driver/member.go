@@ -55,6 +55,7 @@ func (m *member) Report(r epoch.Report) {
 	send := wasDone != (g.unfinished == 0) || passEnds || r.Newest > g.update.State.Epoch ||
 		r.Blocked != (old.Blocked && old.Round == r.Round) || r.Loading != old.Loading ||
 		r.Congestion != old.Congestion || r.Split != old.Split || r.Paused != old.Paused ||
+		r.Writing && !old.Writing && g.update.State.WrittenIn != g.update.State.Epoch ||
 		m.stalled() && (r.Done != old.Done || r.Round != old.Round)
 	if state := g.update.State; state.Phase == epoch.Open && r.Round == state.Round {
 		known := g.sent.Round == r.Round && (g.sent.Pending || g.sent.Polling && r.Loading)
@@ -173,6 +174,7 @@ func (g *localGroup) summarize() epoch.Summary {
 			continue
 		}
 		m.addCongestion(&s)
+		s.Writing = s.Writing || r.Writing && (r.Round == state.Round || state.Phase != epoch.Open)
 		if r.LagReason != "" {
 			put(&s.LagReasons, name, m.port.operator.Load().Title+": "+r.LagReason)
 		}
