@@ -80,10 +80,10 @@ func (c *clause) windowFunction(e *ast.SQLExpr) *plan.Expr {
 	inner := c.in("another OVER", c.allowed&allowAggregates)
 	partition := replaceAll(inner.expressions(over.PartitionBy), c.equalityKey)
 	order := inner.plainOrder(over.OrderBy)
-	c.rejectSelectedRandomKeys(over, partition, order)
 	call := inner.writtenCall(e)
-	c.separateRandomOperands(&call)
 	call.Frame = inner.frame(over.Frame)
+	c.rejectRereadRandomOperands(&call)
+	c.separateRandomOperands(&call)
 	var within int64
 	if over.Within != nil {
 		within = inner.duration(over.Within)
@@ -102,26 +102,6 @@ func (c *clause) windowFunction(e *ast.SQLExpr) *plan.Expr {
 		c.windowed = c.windowed.With(added.Result)
 		return plan.Read(added.Result)
 	})
-}
-
-// rejectSelectedRandomKeys fails if a random key of a window is also selected. PostgreSQL evaluates
-// the two only once.
-func (c *clause) rejectSelectedRandomKeys(over *ast.Over, partition []*plan.Expr, order []plan.SortKey) {
-	if !c.Dialect.Postgres || c.selectSyntax == nil {
-		return
-	}
-	check := func(key *ast.SQLExpr, value *plan.Expr) {
-		repeats := func(item ast.SelectItem) bool { return sameSyntax(item.Expr, key) }
-		if scalar.IsRandom(value) && slices.ContainsFunc(c.selectSyntax.Items, repeats) {
-			c.RejectInPostgres("a random key of a window that is also selected", "select it in a subquery")
-		}
-	}
-	for i := range min(len(over.PartitionBy), len(partition)) {
-		check(over.PartitionBy[i], partition[i])
-	}
-	for i := range min(len(over.OrderBy), len(order)) {
-		check(over.OrderBy[i].Expr, order[i].Value)
-	}
 }
 
 func (c *clause) frame(f *ast.SQLFrame) plan.Frame {

@@ -56,6 +56,7 @@ func (b *Binder) selectFrom(sel *ast.Select, orderBy []ast.SortKey, around enclo
 	for _, e := range sel.DistinctOn {
 		distinctOn = append(distinctOn, sorting.sortValues(e)...)
 	}
+	c.rejectRepeatedWindowKeys(sel, orderBy)
 
 	// Grouping replaces the columns of FROM, so whatever follows it is rewritten to read the keys.
 	// Without it, the rows keep the order of FROM.
@@ -176,6 +177,7 @@ func (c *clause) sortValues(e *ast.SQLExpr) (values []*plan.Expr) {
 		i = c.aliasIndex(e.Names[0].Text)
 	}
 	if i < 0 {
+		c.rejectRespelledRandomKey(e)
 		return c.expandedValues(e)
 	}
 	return []*plan.Expr{c.alias(i)}

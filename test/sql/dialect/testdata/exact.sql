@@ -87,6 +87,15 @@ SELECT DISTINCT lag(random(), 0) OVER (ORDER BY i) = lag(random(), 0) OVER (ORDE
 SELECT bool_or(a = b) FROM (SELECT DISTINCT random() a, random() b FROM generate_series(1, 400) i) s
 SELECT bool_or(a = b) FROM (SELECT random() a, random() b FROM generate_series(1, 400) i GROUP BY 1, 2) s
 !SELECT random(), rank() OVER (ORDER BY random()) FROM signs
+!SELECT max(random()), rank() OVER (ORDER BY max(random())) FROM signs GROUP BY id
+!SELECT max(id + random()) FROM signs GROUP BY id ORDER BY max(signs.id + random())
+!SELECT random() + 1, rank() OVER w FROM signs WINDOW w AS (ORDER BY random())
+!SELECT rank() OVER (ORDER BY random()) FROM signs ORDER BY random()
+!SELECT rank() OVER (ORDER BY random()), rank() OVER (ORDER BY random() DESC) FROM signs
+!SELECT first_value(random()) OVER () FROM signs
+!SELECT max(random()) OVER (ORDER BY id ROWS 1 PRECEDING) FROM signs
+SELECT DISTINCT rank() OVER (ORDER BY random()) = row_number() OVER (ORDER BY random()) FROM signs
+SELECT row_number() OVER (ORDER BY random()), count(*) OVER () FROM signs ORDER BY 1
 CREATE TABLE visits (ts timestamptz, n int)
 INSERT INTO visits VALUES (now(), 4), ('2001-01-01', 2)
 CREATE VIEW recent_sum AS SELECT sum(n) FILTER (WHERE ts > now() - interval '1 hour') AS n FROM visits

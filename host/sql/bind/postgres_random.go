@@ -1,0 +1,110 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package bind
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/sql/plan"
+	"github.com/nervix-go/nervix/host/sql/scalar"
+)
+
+// PostgreSQL evaluates a random key once for each row, and uses that value where the SELECT repeats
+// the key. The binder evaluates most repetitions again, so the checks below reject those.
+
+const randomValueHint = "select the random value in a subquery"
+
+// callsRandom reports whether e calls a random function. Unlike scalar.IsRandom, it sees the operands
+// of aggregates and window functions.
+func callsRandom(e *ast.SQLExpr) bool {
+	return findPart(e, func(part *ast.SQLExpr) bool { return part.IsCall("random", "gen_random_uuid") }) != nil
+}
+
+// resembles reports whether two expressions may be the same. It ignores the tables of columns, the
+// types of casts and the clauses of calls.
+func resembles(a, b *ast.SQLExpr) bool {
+	switch {
+	case a == nil || b == nil:
+		return a == b
+	case a.Kind != b.Kind:
+		return false
+	case a.Kind == ast.SQLColumn:
+		return strings.EqualFold(lastName(a).Text, lastName(b).Text)
+	}
+	return a.Text == b.Text && slices.EqualFunc(a.Args, b.Args, resembles)
+}
+
+// rejectRespelledRandomKey fails if a random sort key is a selected item in another spelling.
+func (c *clause) rejectRespelledRandomKey(key *ast.SQLExpr) {
+	if !c.Dialect.Postgres || c.selectSyntax == nil || !callsRandom(key) {
+		return
+	}
+	for _, item := range c.selectSyntax.Items {
+		if resembles(item.Expr, key) && callsRandom(item.Expr) {
+			c.RejectInPostgres("a random sort key that is selected in another spelling", "sort by the name of the column")
+		}
+	}
+}
+
+// rejectRepeatedWindowKeys fails if a random key of a window also occurs outside that window.
+func (c *clause) rejectRepeatedWindowKeys(sel *ast.Select, orderBy []ast.SortKey) {
+	if !c.Dialect.Postgres || len(c.windowCalls) == 0 {
+		return
+	}
+	roots := slices.Clone(sel.DistinctOn)
+	for _, item := range sel.Items {
+		roots = append(roots, item.Expr)
+	}
+	for _, key := range orderBy {
+		roots = append(roots, key.Expr)
+	}
+	// Collect each part once. The keys of a named window are not below the calls that use it.
+	var keys []*ast.SQLExpr
+	parts := map[*ast.SQLExpr]bool{}
+	collect := func(part *ast.SQLExpr) bool {
+		parts[part] = true
+		if part.Over != nil {
+			over := c.fullWindow(part.Over)
+			keys = append(keys, over.PartitionBy...)
+			for _, key := range over.OrderBy {
+				keys = append(keys, key.Expr)
+			}
+		}
+		return true
+	}
+	for _, root := range roots {
+		inspectParts(root, collect)
+	}
+	keys = slices.DeleteFunc(keys, func(key *ast.SQLExpr) bool { return !callsRandom(key) })
+	for _, key := range keys {
+		inspectParts(key, collect)
+	}
+	// Calls with equal windows share one evaluation of the keys.
+	first := c.windowCalls[0]
+	hasOneWindow := !slices.ContainsFunc(c.windowCalls, func(w windowCall) bool {
+		return !sameValues(w.partition, first.partition) || !sameOrder(w.order, first.order)
+	})
+	for _, key := range keys {
+		c.spend(len(parts))
+		for part := range parts {
+			if part != key && resembles(part, key) && !(hasOneWindow && slices.Contains(keys, part)) {
+				c.RejectInPostgres("repeating a random key of a window", randomValueHint)
+			}
+		}
+	}
+}
+
+// rejectRereadRandomOperands fails if PostgreSQL would evaluate a random operand again for each frame
+// that has its row. Only an aggregate whose frame never loses rows reads each row once.
+func (c *clause) rejectRereadRandomOperands(call *plan.Call) {
+	isRandom := slices.ContainsFunc(call.Args, scalar.IsRandom) || scalar.IsRandom(call.Filter)
+	if !c.Dialect.Postgres || !isRandom || !scalar.ReadsFrame(call) {
+		return
+	}
+	losesRows := call.Frame.Start.Kind != ast.UnboundedPreceding || call.Frame.Exclude >= ast.ExcludeCurrentRow
+	if losesRows || scalar.IsWindowFunction(call.Function) {
+		c.RejectInPostgres("a random operand of this window function", randomValueHint)
+	}
+}
