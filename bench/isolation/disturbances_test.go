@@ -11,11 +11,11 @@ import (
 	"github.com/nervix-go/nervix/test/kit/nodes"
 )
 
-const crossJoin = "CREATE VIEW culprit AS SELECT sum(a.n * b.n) AS total FROM big a, other b"
+const crossJoin = "CREATE VIEW culprit AS SELECT sum(a.id * b.id) AS total FROM big a, other b"
 
 var disturbances = []struct {
 	name string
-	// prepare precedes the undisturbed run.
+	// prepare follows the undisturbed run, which its background work would slow down.
 	prepare, disturb func(*database)
 	// status, if set, is that of the view or emitter culprit afterwards. It shows that disturb took effect.
 	status string

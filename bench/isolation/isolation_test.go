@@ -13,6 +13,7 @@ import (
 
 	"github.com/nervix-go/nervix/test/kit/nodes"
 	"github.com/nervix-go/nervix/test/kit/pgclient"
+	"github.com/nervix-go/nervix/test/kit/usage"
 )
 
 var (
@@ -55,6 +56,20 @@ func (d *database) run(format string, arguments ...any) time.Duration {
 	return time.Since(began)
 }
 
+// awaitIdle waits until the nodes have finished the background work of earlier statements.
+func (d *database) awaitIdle() {
+	var last time.Duration
+	nodes.Eventually(d.b, "the nodes are idle", func() bool {
+		time.Sleep(500 * time.Millisecond)
+		before := last
+		last = 0
+		for _, node := range d.cluster.Nodes {
+			last += usage.OfProcesses(node.PID()).CPU
+		}
+		return last-before < time.Duration(len(d.cluster.Nodes))*100*time.Millisecond
+	})
+}
+
 // report reports a time as NAME-ms, and its multiple of the undisturbed one as NAME-ratio.
 func (d *database) report(name string, disturbed, undisturbed time.Duration) {
 	d.b.ReportMetric(disturbed.Seconds()*1000, name+"-ms")
@@ -66,6 +81,8 @@ type samples struct {
 	mu             sync.Mutex
 	commits, reads []time.Duration
 	failures       []error
+	// disturbance is how long its statement took.
+	disturbance time.Duration
 }
 
 // measure executes a statement, and adds the time since due to a list of s.
@@ -78,6 +95,15 @@ func (s *samples) measure(list *[]time.Duration, conn *pgclient.Conn, due time.T
 	if err != nil {
 		s.failures = append(s.failures, err)
 	}
+}
+
+// logSlowest shows when commits were slow. times is in the order in which they returned.
+func (d *database) logSlowest(times []time.Duration) {
+	var slowest []int64
+	for second := range slices.Chunk(times, *rate) {
+		slowest = append(slowest, slices.Max(second).Milliseconds())
+	}
+	d.b.Log("the slowest commit of each second, in ms:", slowest)
 }
 
 func p99(times []time.Duration) time.Duration {
@@ -109,6 +135,7 @@ func (d *database) runApplication(disturb func(*database)) *samples {
 		})
 	}
 	disturb(d)
+	s.disturbance = time.Since(began)
 	time.Sleep(time.Until(began.Add(*duration)))
 	return s
 }
@@ -119,12 +146,17 @@ func BenchmarkDisturbance(b *testing.B) {
 		for _, x := range disturbances {
 			b.Run(fmt.Sprintf("nodes=%d/%s", size, x.name), func(b *testing.B) {
 				d := newDatabase(b, size)
-				x.prepare(d)
 				undisturbed := d.runApplication(func(*database) {})
+				x.prepare(d)
+				d.awaitIdle()
 				disturbed := d.runApplication(x.disturb)
 				if x.status != "" {
 					d.awaitStatus(x.status)
 				}
+				if testing.Verbose() {
+					d.logSlowest(disturbed.commits)
+				}
+				b.ReportMetric(disturbed.disturbance.Seconds(), "statement-s")
 				d.report("commit-p99", p99(disturbed.commits), p99(undisturbed.commits))
 				d.report("read-p99", p99(disturbed.reads), p99(undisturbed.reads))
 				failures := append(undisturbed.failures, disturbed.failures...)
