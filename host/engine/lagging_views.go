@@ -83,8 +83,9 @@ func defersInputs(plan *model.Node) bool {
 		return joiner.Spec(model.PlanOf[model.Joiner](plan)).Commutes
 	case ident.KindExpander:
 		return len(plan.Inputs) > 1 && expander.Spec(model.PlanOf[model.Expander](plan)).Commutes
+	default: // the others get all their rows through one input, or cannot reorder them
+		return false
 	}
-	return false
 }
 
 // describeLagReaders adds the lookups, joins, unions and pending generations to the group of the writers.

@@ -94,7 +94,7 @@ func (u *unit) runPaced(l *lanes.Lane, now vtime.Logical, task Task) bool {
 	if task.Background {
 		p.stepAt, p.busy = began, l.AllBusy()
 	} else if took >= stepSlice {
-		p.resumeAt = began.Add(min(busyFactor*took, maxSliceDelay))
+		p.resumeAt = began.Add(min(busyFactor*took, took+maxSliceDelay))
 	}
 	if backlogged {
 		u.backgroundAt = began.Add(took + min(backgroundDelayFactor*took, maxBackgroundDelay))

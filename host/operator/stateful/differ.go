@@ -183,7 +183,7 @@ func (u *unit) defersChanges(spilled bool) bool {
 	return !spilled
 }
 
-// emitChanges runs one step for the differences that are due, and reports whether there were any.
+// emitChanges runs one step for the differences that are due, and reports whether it did.
 func (u *unit) emitChanges(l *lanes.Lane, now vtime.Logical) bool {
 	if !u.hasChanges() || u.defersChanges(u.status.spilled) {
 		return false
@@ -191,9 +191,17 @@ func (u *unit) emitChanges(l *lanes.Lane, now vtime.Logical) bool {
 	if u.tracker != nil && u.changes.started && u.tracker.BlocksMarks(u.conditions()) {
 		return false
 	}
-	u.pacing.slicing = u.pacing.active && u.lag.active
-	u.run(l, now, u.emitDifferences)
-	u.pacing.slicing = false
+
+	// Writers wait until a loading unit takes its input, so that must not follow all its marks.
+	if u.pacing.active && !u.lag.active && u.epoch.Loading[u.op.built.Ref.Name] {
+		if !u.runPaced(l, now, Task{Run: u.emitDifferences}) {
+			return false
+		}
+	} else {
+		u.pacing.slicing = u.pacing.active && u.lag.active
+		u.run(l, now, u.emitDifferences)
+		u.pacing.slicing = false
+	}
 	u.gathering.epochBound = u.spec.StoresEpochs
 	if !u.hasChanges() {
 		u.changes.keys = 0

@@ -57,7 +57,7 @@ func (q *inputQueue) defers(input int) bool {
 	return q.target != 0 && (!q.defersSome || slices.Contains(q.deferredInputs, input))
 }
 
-// mergeFormerTargets gives the entries of earlier targets their ordinary keys, so that retractions
+// mergeFormerTargets moves the entries of earlier targets to their ordinary keys, so that retractions
 // cancel their insertions. It reports false if some may be left.
 func (q *inputQueue) mergeFormerTargets(state keyed.State, b keyed.Branch, side byte) (done bool) {
 	var keys, values [][]byte

@@ -6,7 +6,6 @@ import (
 	"encoding/binary"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/nervix-go/nervix/host/flow/epoch"
 	"github.com/nervix-go/nervix/host/flow/lanes"
@@ -409,44 +408,6 @@ func (u *unit) full() bool {
 // awaitsCommit reports whether no step may run before a commit or a mark is durable.
 func (u *unit) awaitsCommit() bool {
 	return u.pendingMarks > 0 || (u.inFlight || u.gathering.inRegion) && u.roundFull()
-}
-
-// arm sets the lane timer to the next deadline that no event announces.
-func (u *unit) arm(l *lanes.Lane) {
-	wait := time.Duration(never)
-	if u.outbox.retries > 0 {
-		wait = u.outbox.nextRetry(l.Now())
-	}
-	if at := u.status.nextDomain; at != never && !u.full() && !u.timeStopped() && !u.lag.active {
-		if left, err := u.op.Clock.Until(vtime.LogicalFromNS(at)); err == nil {
-			wait = min(wait, max(left, minTimerWait))
-		}
-	}
-	if left, ok := u.catchUp.wait(l.Now()); ok {
-		wait = min(wait, max(left, minTimerWait))
-	}
-	for _, at := range [...]vtime.Mono{u.backgroundAt, u.pacing.resumeAt} {
-		if at != (vtime.Mono{}) && l.Now().Before(at) {
-			wait = min(wait, at.Sub(l.Now()))
-		}
-	}
-	if u.epoch != nil && u.group.backlog || u.runner.allowed && u.runner.behind && !u.lag.active {
-		wait = min(wait, lagPoll)
-	}
-	if left, ok := u.idleWait(l.Now()); ok && !u.full() && !u.lag.active {
-		wait = min(wait, max(left, minTimerWait))
-	}
-	if u.gathering.holding() && !u.inFlight { // see roundDelay
-		wait = min(wait, maxInputGap/4)
-	}
-	if len(u.calls) > 0 && u.callGroup.expected > 0 && u.group.stage == collecting && !u.full() {
-		wait = min(wait, max(u.callDelay(l.Now()), minTimerWait))
-	}
-	if wait >= 2*housekeepingInterval || u.stopped() {
-		l.Disarm(&u.timer)
-	} else {
-		l.Arm(&u.timer, wait, u)
-	}
 }
 
 // fail stops the unit for good. Its input stays unacknowledged.

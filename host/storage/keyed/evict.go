@@ -66,7 +66,8 @@ func (s *Tables) evictionSlack(allowed int64) int64 {
 	if w := s.working; w.base > 0 && w.extra < w.base/8 {
 		return allowed / 2
 	}
-	return min(allowed/32, 4<<20)
+	// A small commit must stay short.
+	return min(allowed/32, 4<<20, 512<<10+s.arena.allocated-s.growth.start)
 }
 
 // noteChunkSpilled counts the entries of a merged chunk as spilled, and removes them from the sorted
