@@ -108,3 +108,52 @@ func (c *clause) rejectRereadRandomOperands(call *plan.Call) {
 		c.RejectInPostgres("a random operand of this window function", randomValueHint)
 	}
 }
+
+// rejectRepeatedRandomKeys fails if a random key of ORDER BY, DISTINCT ON or GROUP BY occurs in the
+// selected items, other than as the item that some key stands for.
+func (c *clause) rejectRepeatedRandomKeys(sel *ast.Select, orderBy []ast.SortKey) {
+	isRandom := func(item ast.SelectItem) bool { return callsRandom(item.Expr) }
+	if !c.Dialect.Postgres || !slices.ContainsFunc(sel.Items, isRandom) {
+		return
+	}
+	keys := slices.Concat(sel.DistinctOn, sel.GroupBy)
+	for _, key := range orderBy {
+		keys = append(keys, key.Expr)
+	}
+	keys = slices.DeleteFunc(keys, func(key *ast.SQLExpr) bool { return key == nil })
+	for i, key := range keys {
+		index := c.selectedIndex(key)
+		if isBareName(key) {
+			index = c.aliasIndex(key.Names[0].Text)
+		}
+		if index >= 0 && c.selected[index].syntax != nil {
+			keys[i] = c.selected[index].syntax
+		}
+	}
+	keys = slices.DeleteFunc(keys, func(key *ast.SQLExpr) bool { return !callsRandom(key) })
+
+	repeatsKey := func(part *ast.SQLExpr) bool {
+		c.spend(len(keys))
+		return slices.ContainsFunc(keys, func(key *ast.SQLExpr) bool { return resembles(part, key) })
+	}
+	for _, column := range c.selected {
+		if column.syntax != nil && !slices.Contains(keys, column.syntax) && findPart(column.syntax, repeatsKey) != nil {
+			c.RejectInPostgres("repeating a random key in another selected value", randomValueHint)
+		}
+	}
+}
+
+// rejectCorrelatedRandom fails for a correlated subquery that calls a random function. PostgreSQL runs
+// that for each outer row, but the plan does so once for all rows with the same outer values.
+func (b *Binder) rejectCorrelatedRandom(s *scope) {
+	hasRandom := func(n plan.Node) bool { return slices.ContainsFunc(plan.Exprs(n), scalar.IsRandom) }
+	if !b.Dialect.Postgres || !slices.ContainsFunc(plan.Nodes(s.node), hasRandom) {
+		return
+	}
+	// The selected values can read outer columns too. This node only lists them.
+	rows := &plan.Filter{Input: s.node, Conditions: slices.Concat(s.values(), sortValues(s.order))}
+	if !plan.OuterColumns(rows).Empty() {
+		b.RejectInPostgres("a random value in a correlated subquery",
+			"use a join, and pick its rows with row_number() OVER (PARTITION BY ... ORDER BY random())")
+	}
+}

@@ -35,6 +35,9 @@ func (b *Binder) unlimited(q *ast.Query, around enclosing) *scope {
 func (b *Binder) subquery(q *ast.Query, around enclosing) *scope {
 	s := b.query(q, around)
 	b.materialize(s, needsOwnStep)
+	if around.outer != nil {
+		b.rejectCorrelatedRandom(s)
+	}
 	if !b.Dialect.Postgres {
 		s.numberRepeatedNames()
 	}

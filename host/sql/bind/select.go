@@ -57,6 +57,7 @@ func (b *Binder) selectFrom(sel *ast.Select, orderBy []ast.SortKey, around enclo
 		distinctOn = append(distinctOn, sorting.sortValues(e)...)
 	}
 	c.rejectRepeatedWindowKeys(sel, orderBy)
+	c.rejectRepeatedRandomKeys(sel, orderBy)
 
 	// Grouping replaces the columns of FROM, so whatever follows it is rewritten to read the keys.
 	// Without it, the rows keep the order of FROM.

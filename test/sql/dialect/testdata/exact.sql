@@ -92,6 +92,15 @@ SELECT bool_or(a = b) FROM (SELECT random() a, random() b FROM generate_series(1
 !SELECT random() + 1, rank() OVER w FROM signs WINDOW w AS (ORDER BY random())
 !SELECT rank() OVER (ORDER BY random()) FROM signs ORDER BY random()
 !SELECT rank() OVER (ORDER BY random()), rank() OVER (ORDER BY random() DESC) FROM signs
+!SELECT random() * 2 FROM signs ORDER BY random()
+!SELECT random() AS a, random() AS b FROM signs ORDER BY a
+!SELECT floor(random() * 9), max(floor(random() * 9)) FROM signs GROUP BY 1
+!SELECT (SELECT id FROM signs b WHERE b.id > a.id ORDER BY random() LIMIT 1) FROM signs a
+!SELECT (SELECT sum(random()) FROM signs b WHERE b.id > a.id) FROM signs a
+!SELECT r FROM signs a, LATERAL (SELECT random() + a.id AS r) s
+SELECT count(DISTINCT (SELECT id FROM signs ORDER BY random() LIMIT 1)) FROM signs
+SELECT count(*) FROM (SELECT id, random() FROM signs ORDER BY random() LIMIT 2) s
+SELECT floor(random()), count(*) FROM signs GROUP BY floor(random()) ORDER BY 1
 !SELECT first_value(random()) OVER () FROM signs
 !SELECT max(random()) OVER (ORDER BY id ROWS 1 PRECEDING) FROM signs
 SELECT DISTINCT rank() OVER (ORDER BY random()) = row_number() OVER (ORDER BY random()) FROM signs
