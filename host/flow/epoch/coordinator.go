@@ -32,6 +32,7 @@ type Coordinator struct {
 	stalled stalledViews
 	targets targetSet
 	reasons lagReasons
+	starts  lagStarts
 	// related caches the results of relatedGates.
 	related map[ident.Name][]ident.Name
 	// changed is set when the shards need a new Update. active and delay are those of the last one.
@@ -139,7 +140,7 @@ func (c *Coordinator) Update(now vtime.Mono) Update {
 			u.Loading[name] = cause.Or(u.Loading[name])
 		}
 	}
-	u.Loading = c.reasons.explain(u.Loading)
+	u.Loading = c.reasons.explain(c.starts.backdate(u.Loading))
 	return u
 }
 
@@ -445,6 +446,7 @@ func (c *Coordinator) Stored(now vtime.Mono) {
 		c.pace = pace{closing: now.Sub(c.shutAt), draining: now.Sub(c.drainAt)}
 	}
 	c.publishing, c.pending, c.urgent, c.recovered = false, false, false, false
+	c.starts = c.starts.next(c.state.Loading, c.loading)
 	c.state.Epoch++
 	c.open(now)
 	c.renewTargets()

@@ -3,6 +3,7 @@
 package epoch
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -52,6 +53,41 @@ func (r *lagReasons) explain(causes map[ident.Name]Delay) map[ident.Name]Delay {
 			causes, cloned = maps.Clone(causes), true
 		}
 		cause.Reason = reason
+		causes[name] = cause
+	}
+	return causes
+}
+
+// lagStarts has, for each operator that the last epoch has omitted for a lag, when that began. The cause
+// itself restarts its time with each target, even if this reader has missed them all.
+type lagStarts map[ident.Name]int64
+
+// next returns the starts after an epoch.
+func (old lagStarts) next(omitted map[ident.Name]bool, causes map[ident.Name]Delay) lagStarts {
+	if len(causes) == 0 {
+		return nil
+	}
+	starts := make(lagStarts)
+	for name, cause := range causes {
+		if omitted[name] && cause.LaggingSince != 0 {
+			starts[name] = cmp.Or(old[name], cause.LaggingSince)
+		}
+	}
+	return starts
+}
+
+// backdate returns the causes with the times at which their lags began.
+func (old lagStarts) backdate(causes map[ident.Name]Delay) map[ident.Name]Delay {
+	cloned := false
+	for name, since := range old {
+		cause := causes[name]
+		if cause.LaggingSince == 0 || cause.LaggingSince <= since {
+			continue
+		}
+		if !cloned {
+			causes, cloned = maps.Clone(causes), true
+		}
+		cause.LaggingSince = since
 		causes[name] = cause
 	}
 	return causes

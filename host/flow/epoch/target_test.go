@@ -136,6 +136,18 @@ func TestRankingsOfOneViewShareATarget(t *testing.T) {
 	wantEqual(t, first, s.TargetProgress("totals").Reached)
 }
 
+func TestLagCountsFromTheLastEpochOfTheView(t *testing.T) {
+	s := newScript(t, nil)
+	lagSince := func(cause int64) int64 {
+		s.publish(Summary{Loading: map[ident.Name]Delay{"sum": {Reason: "it lags", LaggingSince: cause}}})
+		return s.Update(s.now).Loading["totals"].LaggingSince
+	}
+	wantEqual(t, 1, lagSince(1))
+	wantEqual(t, 1, lagSince(2))
+	s.publish(Summary{})
+	wantEqual(t, 3, lagSince(3))
+}
+
 func TestLoadingViewNamesItsLag(t *testing.T) {
 	s := newScript(t, nil)
 	s.publish(Summary{Loading: map[ident.Name]Delay{"sum": {Reason: "backfill"}}})

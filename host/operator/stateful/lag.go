@@ -50,7 +50,7 @@ const (
 	rankerReason      = "it lags behind its input, because a row changes the ranks or window functions of many others"
 	orderedJoinReason = "it lags behind its inputs, because a row changes the matches of many others"
 	aggregatorReason  = "it lags behind its input, because an aggregate reads a large group again for each change"
-	bulkReason        = "it lags behind its input, because it is storing the results of many new rows"
+	bulkReason        = "it lags behind its input, because it is storing the results of many changed rows"
 	followerReason    = "it lags behind its inputs, because it reads a ranking or aggregate that lags"
 	expanderReason    = "it lags behind its input, because a series or UNNEST makes many rows from each row"
 )

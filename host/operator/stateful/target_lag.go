@@ -47,10 +47,11 @@ func (u *unit) followTarget() {
 }
 
 // followerCost is revisionCost for a unit that revises nothing. The others wait for it only while its
-// work is bounded, because a deferred retraction could not cancel that.
+// work is bounded, because a deferred retraction could not cancel that. The bound grows with the state,
+// since one revised row may match all stored rows.
 func (u *unit) followerCost() epoch.RevisionCost {
 	t := &u.lag.target
-	bounded := t.excessWork <= u.op.lagLimits().PerEpoch && !u.op.built.SlowCalls
+	bounded := t.excessWork <= u.op.lagLimits().PerEpoch+u.status.bytes && !u.op.built.SlowCalls
 	if t.reached || t.set && bounded {
 		return epoch.NoRevision
 	}
@@ -72,5 +73,6 @@ func (u *unit) stayAtTarget(l *lanes.Lane, now vtime.Logical) (more bool) {
 // followsOthers reports whether the unit lags only because of a target upstream.
 func (u *unit) followsOthers() bool {
 	isUnion := u.op.built.Ref.Kind == ident.KindExpander && len(u.op.built.Inputs) > 1
-	return isUnion || u.revisionCost() == epoch.NoRevision
+	isPlainReader := u.op.config.Spec.Proportional && u.lag.target.set && u.queue.defersSome
+	return isUnion || isPlainReader || u.revisionCost() == epoch.NoRevision
 }
