@@ -19,8 +19,10 @@ const randomValueHint = "select the random value in a subquery"
 // callsRandom reports whether e calls a random function. Unlike scalar.IsRandom, it sees the operands
 // of aggregates and window functions.
 func callsRandom(e *ast.SQLExpr) bool {
-	return findPart(e, func(part *ast.SQLExpr) bool { return part.IsCall("random", "gen_random_uuid") }) != nil
+	return findPart(e, isRandomCall) != nil
 }
+
+func isRandomCall(e *ast.SQLExpr) bool { return e.IsCall("random", "gen_random_uuid") }
 
 // resembles reports whether two expressions may be the same. It ignores the tables of columns, the
 // types of casts and the clauses of calls.
@@ -109,8 +111,8 @@ func (c *clause) rejectRereadRandomOperands(call *plan.Call) {
 	}
 }
 
-// rejectRepeatedRandomKeys fails if a random key of ORDER BY, DISTINCT ON or GROUP BY occurs in the
-// selected items, other than as the item that some key stands for.
+// rejectRepeatedRandomKeys fails if a random key of ORDER BY, DISTINCT ON or GROUP BY occurs in
+// HAVING, inside another key, or in a selected item that is no key.
 func (c *clause) rejectRepeatedRandomKeys(sel *ast.Select, orderBy []ast.SortKey) {
 	isRandom := func(item ast.SelectItem) bool { return callsRandom(item.Expr) }
 	if !c.Dialect.Postgres || !slices.ContainsFunc(sel.Items, isRandom) {
@@ -136,18 +138,36 @@ func (c *clause) rejectRepeatedRandomKeys(sel *ast.Select, orderBy []ast.SortKey
 		c.spend(len(keys))
 		return slices.ContainsFunc(keys, func(key *ast.SQLExpr) bool { return resembles(part, key) })
 	}
+	others := []*ast.SQLExpr{sel.Having}
 	for _, column := range c.selected {
-		if column.syntax != nil && !slices.Contains(keys, column.syntax) && findPart(column.syntax, repeatsKey) != nil {
-			c.RejectInPostgres("repeating a random key in another selected value", randomValueHint)
+		if !slices.Contains(keys, column.syntax) {
+			others = append(others, column.syntax)
+		}
+	}
+	for _, key := range keys {
+		others = append(others, key.Args...)
+	}
+	for _, e := range others {
+		if e != nil && findPart(e, repeatsKey) != nil {
+			c.RejectInPostgres("repeating a random key in another expression", randomValueHint)
 		}
 	}
 }
 
 // rejectCorrelatedRandom fails for a correlated subquery that calls a random function. PostgreSQL runs
 // that for each outer row, but the plan does so once for all rows with the same outer values.
-func (b *Binder) rejectCorrelatedRandom(s *scope) {
-	hasRandom := func(n plan.Node) bool { return slices.ContainsFunc(plan.Exprs(n), scalar.IsRandom) }
-	if !b.Dialect.Postgres || !slices.ContainsFunc(plan.Nodes(s.node), hasRandom) {
+func (b *Binder) rejectCorrelatedRandom(q *ast.Query, s *scope) {
+	if !b.Dialect.Postgres {
+		return
+	}
+	// The plan also has the named queries around q, which both systems run only once.
+	isRandom := false
+	ast.InspectSQL(q, func(node any) bool {
+		e, ok := node.(*ast.SQLExpr)
+		isRandom = isRandom || ok && isRandomCall(e)
+		return !isRandom
+	})
+	if !isRandom {
 		return
 	}
 	// The selected values can read outer columns too. This node only lists them.

@@ -36,7 +36,7 @@ func (b *Binder) subquery(q *ast.Query, around enclosing) *scope {
 	s := b.query(q, around)
 	b.materialize(s, needsOwnStep)
 	if around.outer != nil {
-		b.rejectCorrelatedRandom(s)
+		b.rejectCorrelatedRandom(q, s)
 	}
 	if !b.Dialect.Postgres {
 		s.numberRepeatedNames()

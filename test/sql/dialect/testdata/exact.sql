@@ -101,6 +101,9 @@ SELECT bool_or(a = b) FROM (SELECT random() a, random() b FROM generate_series(1
 SELECT count(DISTINCT (SELECT id FROM signs ORDER BY random() LIMIT 1)) FROM signs
 SELECT count(*) FROM (SELECT id, random() FROM signs ORDER BY random() LIMIT 2) s
 SELECT floor(random()), count(*) FROM signs GROUP BY floor(random()) ORDER BY 1
+!SELECT floor(random() * 50) FROM signs GROUP BY 1 HAVING floor(random() * 50) < 25
+!SELECT random() FROM signs GROUP BY 1 ORDER BY -random()
+WITH w AS (SELECT id FROM signs ORDER BY random() LIMIT 1) SELECT count(*) FROM signs a WHERE EXISTS (SELECT 1 FROM w WHERE w.id = a.id)
 !SELECT first_value(random()) OVER () FROM signs
 !SELECT max(random()) OVER (ORDER BY id ROWS 1 PRECEDING) FROM signs
 SELECT DISTINCT rank() OVER (ORDER BY random()) = row_number() OVER (ORDER BY random()) FROM signs
