@@ -120,13 +120,24 @@ func (c *Coordinator) inputsToDefer(t *target, reader ident.Name) (inputs []int,
 	return inputs, covered && !c.group.Operators[reader].Ungated
 }
 
-// producersOf returns the operators that have a reader in their Operator.Next.
+// producersOf returns the nearest operators above a reader whose rows can change. That omits
+// constants, and the stateless members, which are in no Operator.Next.
 func (c *Coordinator) producersOf(reader ident.Name) []ident.Name {
 	set := &c.targets
-	if set.producers == nil {
-		set.producers = make(map[ident.Name][]ident.Name)
-		for name, op := range c.group.Operators {
-			for _, next := range slices.Concat(slices.Collect(maps.Values(op.Next))...) {
+	if set.producers != nil {
+		return set.producers[reader]
+	}
+	changing := make(map[ident.Name]bool)
+	for name, op := range c.group.Operators {
+		if op.Level == 0 || op.Ungated || name == c.group.WriteLog {
+			changing[name] = true
+		}
+		c.addDownstream(changing, name)
+	}
+	set.producers = make(map[ident.Name][]ident.Name)
+	for name := range changing {
+		for _, readers := range c.group.Operators[name].Next {
+			for _, next := range readers {
 				set.producers[next] = append(set.producers[next], name)
 			}
 		}

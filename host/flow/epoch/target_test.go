@@ -71,6 +71,7 @@ func newJoinScript(t *testing.T) *script {
 	add("sum", 2, "join")
 	add("rank", 2, "join")
 	add("join", 3, "totals")
+	add("stateless", 4, "totals")
 	operators["source"].Next["out"] = []ident.Name{"sum", "rank"}
 	s.group.DeferrableInputs = map[ident.Name][][]ident.Name{"join": {{"sum"}, {"rank"}}}
 	s.Coordinator = NewCoordinator(s.group, nil, 100)
