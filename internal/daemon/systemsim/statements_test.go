@@ -224,6 +224,9 @@ func (s *simulation) markDropped(k *sink) {
 	s.mu.Update(func() {
 		// An emitter that has written nothing may not have begun its backfill.
 		k.dropped = &droppedSink{shown: s.oldestReadable(k.input), excused: len(k.rows) == 0}
+		if s.withheld != 0 && k.input.dependsOn(s.events) { // a stalled view has not published the commits
+			k.dropped.shown = k.input.shown
+		}
 	})
 }
 
