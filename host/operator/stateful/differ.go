@@ -192,8 +192,8 @@ func (u *unit) emitChanges(l *lanes.Lane, now vtime.Logical) bool {
 		return false
 	}
 
-	// Writers wait until a loading unit takes its input, so that must not follow all its marks.
-	if u.pacing.active && !u.lag.active && u.epoch.Loading[u.op.built.Ref.Name] {
+	// Writers wait until the unit takes its input, so that must not follow all marks of a load.
+	if u.pacing.active && !u.lag.active && u.group.stage == collecting {
 		if !u.runPaced(l, now, Task{Run: u.emitDifferences}) {
 			return false
 		}
