@@ -82,7 +82,8 @@ func defersInputs(plan *model.Node) bool {
 	case ident.KindJoiner:
 		return joiner.Spec(model.PlanOf[model.Joiner](plan)).Commutes
 	case ident.KindExpander:
-		return len(plan.Inputs) > 1 && expander.Spec(model.PlanOf[model.Expander](plan)).Commutes
+		union := model.PlanOf[model.Expander](plan)
+		return len(plan.Inputs) > 1 && union.Letters == nil && expander.Spec(union).Commutes
 	default: // the others get all their rows through one input, or cannot reorder them
 		return false
 	}

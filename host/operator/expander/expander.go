@@ -71,8 +71,7 @@ func Spec(plan *model.Expander) stateful.Spec {
 // expandsChanges reports whether an expander of a view has weighted inputs, and emits each row by itself.
 func expandsChanges(plan *model.Expander) bool {
 	_, weighted := plan.Result.Index(model.WeightField)
-	readsRows := len(plan.Inputs) > 0 && plan.Letters == nil
-	return readsRows && plan.Condition == model.NoField && weighted && ast.IsGenerated(plan.Definition)
+	return len(plan.Inputs) > 0 && plan.Condition == model.NoField && weighted && ast.IsGenerated(plan.Definition)
 }
 
 // output is what the machines share.
