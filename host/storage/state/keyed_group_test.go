@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 
@@ -83,6 +84,27 @@ func TestAFailedGroupCommitStopsAllItsLogs(t *testing.T) {
 	}
 }
 
+// A smaller backlog delays only the work that causes it.
+func TestBackgroundWorkWaitsForMergesBeforeAGroupDoes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := openKeyedStore(t, vfs.NewMem(), spillingMemory)
+		defer mustClose(t, s)
+		logs := openGroup(t, s)
+		resumeMerges := s.keyed.lock()
+		backlog := strings.Repeat("a", maxMergeBacklog*s.keyed.options.mergeBytes())
+		require.NoError(t, <-commitTo(logs, backlog, nil, logs[0]))
+
+		small := commitTo(logs, "b", nil, logs[0], logs[1])
+		synctest.Wait()
+		committed, yields := len(small) > 0, s.YieldToMerges()
+		resumeMerges()
+		require.Equal(t, committed, true)
+		require.Equal(t, yields, true)
+		synctest.Wait()
+		require.Equal(t, s.YieldToMerges(), false)
+	})
+}
+
 // A commit waits for the merges of one member. Nothing that depends on it may overtake it.
 func TestADelayedGroupCommitKeepsItsPlace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -91,7 +113,8 @@ func TestADelayedGroupCommitKeepsItsPlace(t *testing.T) {
 		logs := openGroup(t, s)
 		unrelated := mustTables(t, s, counter)
 		resumeMerges := s.keyed.lock()
-		require.NoError(t, <-commitTo(logs, large("a"), nil, logs[0]))
+		backlog := strings.Repeat("a", (maxMergeBacklog+2)*s.keyed.options.mergeBytes())
+		require.NoError(t, <-commitTo(logs, backlog, nil, logs[0]))
 
 		first := commitTo(logs, "b", nil, logs[0], logs[1])
 		later := make(chan error, 2)
