@@ -41,6 +41,9 @@ func (b *Binder) operand(item *ast.FromItem, around enclosing) *scope {
 		return s
 	case item.Query != nil:
 		s = b.subquery(item.Query, around)
+		if around.outer != nil {
+			b.rejectLateralRandom(s)
+		}
 	case item.Join != nil:
 		s = b.join(item.Join, around)
 	case item.Window != nil:

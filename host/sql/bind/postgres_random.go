@@ -115,7 +115,12 @@ func (c *clause) rejectRereadRandomOperands(call *plan.Call) {
 // HAVING, inside another key, or in a selected item that is no key.
 func (c *clause) rejectRepeatedRandomKeys(sel *ast.Select, orderBy []ast.SortKey) {
 	isRandom := func(item ast.SelectItem) bool { return callsRandom(item.Expr) }
-	if !c.Dialect.Postgres || !slices.ContainsFunc(sel.Items, isRandom) {
+	if !c.Dialect.Postgres {
+		return
+	}
+	isRandomKey := func(key ast.SortKey) bool { return key.Expr != nil && callsRandom(key.Expr) }
+	sortsRandomly := slices.ContainsFunc(orderBy, isRandomKey)
+	if !sortsRandomly && !slices.ContainsFunc(sel.Items, isRandom) && (sel.Having == nil || !callsRandom(sel.Having)) {
 		return
 	}
 	keys := slices.Concat(sel.DistinctOn, sel.GroupBy)
@@ -167,9 +172,22 @@ func (b *Binder) rejectCorrelatedRandom(q *ast.Query, s *scope) {
 		isRandom = isRandom || ok && isRandomCall(e)
 		return !isRandom
 	})
-	if !isRandom {
-		return
+	if isRandom {
+		b.rejectOuterColumns(s)
 	}
+}
+
+// rejectLateralRandom is stricter for a subquery in FROM. Its join may also evaluate the random
+// values of a named query for each outer row.
+func (b *Binder) rejectLateralRandom(s *scope) {
+	hasRandom := func(n plan.Node) bool { return slices.ContainsFunc(plan.Exprs(n), scalar.IsRandom) }
+	if b.Dialect.Postgres && slices.ContainsFunc(plan.Nodes(s.node), hasRandom) {
+		b.rejectOuterColumns(s)
+	}
+}
+
+// rejectOuterColumns fails if a subquery with a random value is correlated.
+func (b *Binder) rejectOuterColumns(s *scope) {
 	// The selected values can read outer columns too. This node only lists them.
 	rows := &plan.Filter{Input: s.node, Conditions: slices.Concat(s.values(), sortValues(s.order))}
 	if !plan.OuterColumns(rows).Empty() {

@@ -104,6 +104,10 @@ SELECT floor(random()), count(*) FROM signs GROUP BY floor(random()) ORDER BY 1
 !SELECT floor(random() * 50) FROM signs GROUP BY 1 HAVING floor(random() * 50) < 25
 !SELECT random() FROM signs GROUP BY 1 ORDER BY -random()
 WITH w AS (SELECT id FROM signs ORDER BY random() LIMIT 1) SELECT count(*) FROM signs a WHERE EXISTS (SELECT 1 FROM w WHERE w.id = a.id)
+!SELECT 1 FROM signs GROUP BY random() HAVING max(random()) = random()
+!WITH r AS (SELECT random() v) SELECT count(DISTINCT x) FROM signs a, LATERAL (SELECT v AS x FROM r WHERE a.id >= 0) s
+WITH r AS (SELECT random() v) SELECT count(DISTINCT v) FROM signs, r
+WITH r AS (SELECT random() v) SELECT count(DISTINCT (SELECT v FROM r WHERE a.id >= 0)) FROM signs a
 !SELECT first_value(random()) OVER () FROM signs
 !SELECT max(random()) OVER (ORDER BY id ROWS 1 PRECEDING) FROM signs
 SELECT DISTINCT rank() OVER (ORDER BY random()) = row_number() OVER (ORDER BY random()) FROM signs
