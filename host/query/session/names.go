@@ -174,6 +174,8 @@ func (s *session) executeTranslated(
 			return control.Outcome{}, err
 		}
 	}
+
+	// The control plane knows no session, so the text must not depend on its search path or time zone.
 	qualified, err := names.Qualify(stmt, text, temporary)
 	if err != nil {
 		return control.Outcome{}, err

@@ -123,6 +123,8 @@ func (c *clause) rejectRepeatedRandomKeys(sel *ast.Select, orderBy []ast.SortKey
 	if !sortsRandomly && !slices.ContainsFunc(sel.Items, isRandom) && (sel.Having == nil || !callsRandom(sel.Having)) {
 		return
 	}
+
+	// Find the random keys. One that stands for a selected item becomes the syntax of that item.
 	keys := slices.Concat(sel.DistinctOn, sel.GroupBy)
 	for _, key := range orderBy {
 		keys = append(keys, key.Expr)
@@ -139,6 +141,7 @@ func (c *clause) rejectRepeatedRandomKeys(sel *ast.Select, orderBy []ast.SortKey
 	}
 	keys = slices.DeleteFunc(keys, func(key *ast.SQLExpr) bool { return !callsRandom(key) })
 
+	// Search all other expressions for them.
 	repeatsKey := func(part *ast.SQLExpr) bool {
 		c.spend(len(keys))
 		return slices.ContainsFunc(keys, func(key *ast.SQLExpr) bool { return resembles(part, key) })
