@@ -120,7 +120,7 @@ func (e *Engine) sendTransaction(ctx context.Context, q commitQuery) (writelog.O
 		case outcome.Verdict == writelog.DiskFull:
 			return outcome, fault.New(fault.StateDiskFull, "", subject,
 				"the disk with the data directory of "+node.String()+" has too little space for the transaction, "+
-					"so nothing was committed; see state_bytes in nervix.relations", nil)
+					"or too few inodes, so nothing was committed; see state_bytes in nervix.relations", nil)
 		case outcome.Verdict == writelog.Reserved:
 			deadline = osclock.After(commitWait)
 		case outcome.Verdict != writelog.Unavailable:

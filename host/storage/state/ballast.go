@@ -24,9 +24,12 @@ const (
 // them. The store counts it as free space, and shrinks it before each write that needs room. The file has
 // no name, so a restart finds its space free.
 //
+// If inodes are scarce, it keeps a reserve of those in the same way.
+//
 // The zero value is empty. A Ballast is safe for concurrent use.
 type Ballast struct {
-	bytes atomic.Int64 // changes only under mu
+	bytes  atomic.Int64 // changes only under mu
+	inodes inodeReserve
 
 	mu   sync.Mutex
 	dir  string
@@ -39,8 +42,12 @@ func (b *Ballast) Size() uint64 { return uint64(b.bytes.Load()) }
 // held reports whether b, which may be nil, occupies any space.
 func (b *Ballast) held() bool { return b != nil && b.bytes.Load() > 0 }
 
-// MakeRoom shrinks the ballast, which may be nil, until a write of that size fits on the disk.
+// MakeRoom shrinks the ballast, which may be nil, until a write of that size fits on the disk, and
+// may create a few files.
 func (b *Ballast) MakeRoom(bytes int) {
+	if b != nil {
+		b.inodes.makeRoom()
+	}
 	if !b.held() {
 		return
 	}
@@ -114,6 +121,7 @@ func (d *keyedDB) spaceBesideBallast() uint64 {
 func (d *keyedDB) adjustBallast() {
 	b := d.hooks.ballast
 	b.MakeRoom(0)
+	b.inodes.adjust(d.hooks.dir)
 	usage, err := d.fs.GetDiskUsage(d.hooks.dir)
 	var size uint64
 	if err == nil && usage.AvailBytes < reserveBytes+2*keyedRewriteBytes+ballastThreshold {

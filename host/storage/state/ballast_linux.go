@@ -9,10 +9,22 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// createUnnamed creates a file in dir that disappears when it is closed.
+func createUnnamed(dir string) (*os.File, error) {
+	return os.OpenFile(dir, os.O_WRONLY|unix.O_TMPFILE, 0o600)
+}
+
+// freeInodes returns how many more files the file system of dir can hold. ok is false if it states no limit.
+func freeInodes(dir string) (free uint64, ok bool) {
+	var stat unix.Statfs_t
+	err := unix.Statfs(dir, &stat)
+	return stat.Ffree, err == nil && stat.Files > 0
+}
+
 // allocateLocked extends the file to size bytes, and creates it if necessary.
 func (b *Ballast) allocateLocked(size int64) (err error) {
 	if b.file == nil {
-		b.file, err = os.OpenFile(b.dir, os.O_WRONLY|unix.O_TMPFILE, 0o600)
+		b.file, err = createUnnamed(b.dir)
 		if err != nil {
 			return err
 		}

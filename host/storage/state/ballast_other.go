@@ -4,6 +4,13 @@
 
 package state
 
-import "errors"
+import (
+	"errors"
+	"os"
+)
+
+func createUnnamed(string) (*os.File, error) { return nil, errors.ErrUnsupported }
+
+func freeInodes(string) (free uint64, ok bool) { return 0, false }
 
 func (*Ballast) allocateLocked(int64) error { return errors.ErrUnsupported }

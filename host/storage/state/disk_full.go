@@ -48,6 +48,7 @@ func (s *Store) guardSpace() {
 	d.users.Go(func() {
 		osclock.Every(d.closing, ballastInterval, d.adjustBallast)
 		s.hooks.ballast.resize(s.dir, 0)
+		s.hooks.ballast.inodes.release()
 	})
 }
 
@@ -99,6 +100,10 @@ func (s *Store) CheckHeadroom(bytes int) error {
 	if s.WaitsForSpace() {
 		return fault.New(fault.StateDiskFull, "state", ident.Ref{},
 			"the disk of "+s.dir+" rejects writes; free space or inodes, or raise the quota", nil)
+	}
+	if b := s.hooks.ballast; b != nil && b.inodes.exhausted.Load() {
+		return fault.New(fault.StateDiskFull, "state", ident.Ref{},
+			"the disk of "+s.dir+" has almost no free inodes; delete other files on it", nil)
 	}
 	if until := d.spacious.Load(); until != nil && until.Left() > 0 {
 		return nil
