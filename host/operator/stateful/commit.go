@@ -4,6 +4,7 @@ package stateful
 
 import (
 	"slices"
+	"time"
 
 	"github.com/nervix-go/nervix/host/flow/lanes"
 	"github.com/nervix-go/nervix/host/flow/origin"
@@ -43,6 +44,8 @@ type round struct {
 	// inRegion is set once the round is part of the next commit of a region, and passedOn once other
 	// members may depend on it.
 	inRegion, passedOn bool
+	// lagTime is how long the unit has worked through its queue while there were no writers.
+	lagTime time.Duration
 	// calls is like acks for the calls that wait for the end of their epoch; see runCall.
 	calls []lineage.Lineage
 	// asked is the number of acks that have allowed a delay since askedAt.
@@ -167,8 +170,8 @@ func (u *unit) storesOnlyOptional() bool {
 
 // roundFull reports whether the gathered round must be committed before it takes more rows.
 func (u *unit) roundFull() bool {
-	var due bool
-	u.locked(func() { due = u.state.CommitDue() })
+	due := u.gathering.lagTime >= maxLagRoundTime
+	u.locked(func() { due = due || u.state.CommitDue() })
 	return due || u.gathering.bytes > 0 && runtime.Tight(u.op.Alloc) || u.inFlight && u.gathering.bytes >= maxRoundBytes
 }
 

@@ -35,6 +35,9 @@ const (
 	maxTakenRows      = 1024
 	// Steps are paced like background work for lagPacing after each epoch.
 	lagPacing = 100 * time.Millisecond
+	// Without writers, a unit of a region asks for a commit after working for maxLagRoundTime. The next
+	// statement has to wait for the commit in flight, which would otherwise hold many megabytes of results.
+	maxLagRoundTime = 5 * time.Millisecond
 	// takenPerQueued is how many rows a converging unit takes from its queue for each that it adds.
 	takenPerQueued = 2
 	// timedWorkDivisor sets the fraction of LagLimits.PerEpoch beyond which work is also limited by its duration.
@@ -231,6 +234,9 @@ func (u *unit) workBehind(l *lanes.Lane, now vtime.Logical) (more bool) {
 			u.endLag()
 		}
 		return true
+	}
+	if u.region != nil && !u.pacing.active && !u.spec.Revises {
+		u.gathering.lagTime += osclock.Mono().Sub(began)
 	}
 	if u.pacing.active && u.spec.Proportional { // its results cost more than its steps
 		u.pacing.stepAt, u.pacing.busy = began, l.AllBusy()
