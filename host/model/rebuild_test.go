@@ -29,6 +29,7 @@ func TestRebuild(t *testing.T) {
 		{"CREATE EMITTER e FROM b TO FILE 'b.json' ENCODE JSON", "a c u"},
 		{"CREATE CLIENT hook TYPE HTTP CONFIG {'endpoint' = 'http://localhost'}", "a b c u"},
 		{"CREATE EMITTER post FROM c TO HTTP hook METHOD 'POST' PATH '/' ENCODE JSON", "b u"},
+		{"DROP CLIENT hook; CREATE CLIENT hook TYPE HTTP CONFIG {'endpoint' = 'http://localhost:1'}", "b u"},
 		{"CREATE EMITTER log FROM u TO FILE 'u.json' ENCODE DEBEZIUM", "a b c"},
 		{"DROP EMITTER post; DROP EMITTER log; DROP CLIENT hook", "b"},
 		{"CREATE SCHEMA s (x I64); CREATE RELAY r SCHEMA s UNBRANCHED; CREATE RELAY q SCHEMA s UNBRANCHED", "a b c u"},
