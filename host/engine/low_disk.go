@@ -45,7 +45,7 @@ func (e *Engine) ViewsOutOfSpace(ctx context.Context, d *registry.Domain) map[id
 }
 
 func (e *Engine) answerOutOfSpace(_ context.Context, domain ident.Domain) (map[ident.Name]int64, error) {
-	if !e.diskLow() {
+	if !e.diskLow() || e.config.Store.LacksInodes() { // discarding a view would free few of those
 		return nil, nil
 	}
 	growth, stopped := make(map[ident.Name]int64), make(map[ident.Name]int64)

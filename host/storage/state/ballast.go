@@ -42,12 +42,8 @@ func (b *Ballast) Size() uint64 { return uint64(b.bytes.Load()) }
 // held reports whether b, which may be nil, occupies any space.
 func (b *Ballast) held() bool { return b != nil && b.bytes.Load() > 0 }
 
-// MakeRoom shrinks the ballast, which may be nil, until a write of that size fits on the disk, and
-// may create a few files.
+// MakeRoom shrinks the ballast, which may be nil, until a write of that size fits on the disk.
 func (b *Ballast) MakeRoom(bytes int) {
-	if b != nil {
-		b.inodes.makeRoom()
-	}
 	if !b.held() {
 		return
 	}

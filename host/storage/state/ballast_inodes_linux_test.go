@@ -3,7 +3,9 @@
 package state
 
 import (
+	"log/slog"
 	"strings"
+	"syscall"
 	"testing"
 )
 
@@ -15,9 +17,18 @@ func TestInodeReserveServesDeletionsAndRejectsInserts(t *testing.T) {
 		f.Close()
 	}
 	r, unused := &ballast.inodes, 0 // unused includes those of the reserve
-	r.freeInodes = func(string) (uint64, bool) { return uint64(unused - len(r.files)), true }
+	r.countFree = func(string) (uint64, bool) { return uint64(unused - len(r.files)), true }
 	defer r.release()
-	adjust, write := func() { r.adjust(dir) }, func() { ballast.MakeRoom(1) }
+	h := &hooks{log: slog.New(slog.DiscardHandler), latch: newLatch(), ballast: ballast}
+	h.waitsForSpace.Store(true)
+	adjust := func() { r.adjust(dir) }
+	write := func() { // its first attempt fails
+		var result error = syscall.ENOSPC
+		h.changeWithSpace("create", 0, func() (err error) {
+			err, result = result, nil
+			return err
+		})
+	}
 
 	for _, step := range []struct {
 		name      string
@@ -28,11 +39,12 @@ func TestInodeReserveServesDeletionsAndRejectsInserts(t *testing.T) {
 	}{
 		{"plenty", 1 << 20, adjust, 0, false},
 		{"scarce", 1000, adjust, reservedInodes, false},
-		{"another program takes the rest", reservedInodes, write, reservedInodes - inodeMargin, true},
-		{"a deletion creates files", reservedInodes - 5, write, reservedInodes - 5 - inodeMargin, true},
-		{"a write does not refill the reserve", 1000, write, reservedInodes - 5 - inodeMargin, false},
-		{"an adjustment does", 1000, adjust, reservedInodes, false},
+		{"a write fails for lack of space", 1000, write, reservedInodes, false},
+		{"another program takes the rest", reservedInodes, adjust, reservedInodes, true},
+		{"a deletion creates a file", reservedInodes, write, reservedInodes - 1, true},
+		{"that program frees its inodes", 1000, adjust, reservedInodes, false},
 		{"plenty again", 1 << 20, adjust, 0, false},
+		{"the file system reports none, but creates files", 0, adjust, 0, false},
 	} {
 		unused = step.unused
 		step.do()
@@ -40,7 +52,7 @@ func TestInodeReserveServesDeletionsAndRejectsInserts(t *testing.T) {
 			t.Fatalf("%s: %d files are held, and exhausted is %v", step.name, len(r.files), r.exhausted.Load())
 		}
 		if step.exhausted {
-			err := (&Store{dir: dir, hooks: &hooks{ballast: ballast}}).CheckHeadroom(0)
+			err := (&Store{dir: dir, hooks: h}).CheckHeadroom(0)
 			if err == nil || !strings.Contains(err.Error(), "inodes") {
 				t.Fatalf("%s: an insert gets %v", step.name, err)
 			}

@@ -63,6 +63,9 @@ func (h *hooks) changeWithSpace(what string, bytes int, f func() error) {
 		for attempt := 0; ; attempt++ {
 			h.ballast.MakeRoom(bytes)
 			err := f()
+			if isOutOfSpace(err) && h.ballast != nil && h.ballast.inodes.freeOne() {
+				err = f()
+			}
 			if !isOutOfSpace(err) || !h.waitsForSpace.Load() || h.frozen() {
 				return err
 			}
@@ -79,6 +82,11 @@ func (h *hooks) changeWithSpace(what string, bytes int, f func() error) {
 // WaitsForSpace reports whether the disk rejects a write at present. A quota or a lack of inodes causes
 // that too, although the disk has free space.
 func (s *Store) WaitsForSpace() bool { return s.hooks.waitingWrites.Load() > 0 }
+
+// LacksInodes reports whether the disk has only the inodes that are reserved for deletions.
+func (s *Store) LacksInodes() bool {
+	return s.hooks.ballast != nil && s.hooks.ballast.inodes.exhausted.Load()
+}
 
 // DiskFull reports whether the disk is at the reserve of checkpoints or of keyed state, or has rejected
 // a write since the last call that would still not fit. It queries the file system and must not be
@@ -101,7 +109,7 @@ func (s *Store) CheckHeadroom(bytes int) error {
 		return fault.New(fault.StateDiskFull, "state", ident.Ref{},
 			"the disk of "+s.dir+" rejects writes; free space or inodes, or raise the quota", nil)
 	}
-	if b := s.hooks.ballast; b != nil && b.inodes.exhausted.Load() {
+	if s.LacksInodes() {
 		return fault.New(fault.StateDiskFull, "state", ident.Ref{},
 			"the disk of "+s.dir+" has almost no free inodes; delete other files on it", nil)
 	}
