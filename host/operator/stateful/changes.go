@@ -176,7 +176,9 @@ func (o *ChangeOutput) endRows(s *Step, size int) {
 	if len(o.groups) > 0 {
 		o.groups[len(o.groups)-1].End = uint32(rows)
 	}
-	if s.CutResult(rows, size) || rows >= outputRows || size+o.keyBytes >= outputBytes {
+	large := s.CutResult(rows, size) || size+o.keyBytes >= outputBytes
+	if large || rows >= outputRows {
+		s.hasLargeResult = s.hasLargeResult || large
 		o.Flush(s)
 	}
 }

@@ -78,6 +78,8 @@ type lagState struct {
 	batchRows int
 	// applying is set while the unit's input is such a batch.
 	applying bool
+	// resultWeight is the size of its last results in units of bytesPerWork.
+	resultWeight int64
 
 	buffer   bufferLag
 	revision revisionLag
@@ -161,7 +163,7 @@ func (u *unit) exceedsWorkLimit() bool {
 	if u.hasEarlierMarks() {
 		return true
 	}
-	limits := u.op.lagLimits()
+	limits := u.workLimits()
 	excess := u.lag.work - limits.PerRow*u.group.rows
 	if u.op.config.Spec.Revises && excess > limits.PerEpoch/revisionDivisor {
 		return excess > limits.PerEpoch || !u.awaitsPublication()
@@ -217,13 +219,13 @@ func (u *unit) workBehind(l *lanes.Lane, now vtime.Logical) (more bool) {
 	if u.op.config.Spec.Revises {
 		owesWork, advance = g.owesRevision, u.continueCycle
 	}
-	owed := draining && !held && owesWork(u.op.lagLimits())
+	owed := draining && !held && owesWork(u.workLimits())
 	u.group.exhausted = !owed
 	waits := l.Now().Before(u.backgroundAt) || u.pacing.active && u.yieldsToWriters(l.Now())
 	if held || !owed && waits && !u.revisionEnds() && !u.hasCheapTarget() {
 		return false
 	}
-	if u.outbox.bytes >= maxLagOutboxBytes {
+	if u.outbox.bytes*u.op.readerGrowth() >= maxLagOutboxBytes {
 		u.op.Flush()
 		return false
 	}
@@ -236,7 +238,7 @@ func (u *unit) workBehind(l *lanes.Lane, now vtime.Logical) (more bool) {
 		return true
 	}
 	if u.region != nil && !u.pacing.active && !u.spec.Revises {
-		u.gathering.lagTime += osclock.Mono().Sub(began)
+		u.gathering.lagTime += osclock.Mono().Sub(began) * time.Duration(u.op.readerGrowth())
 	}
 	if u.pacing.active && u.spec.Proportional { // its results cost more than its steps
 		u.pacing.stepAt, u.pacing.busy = began, l.AllBusy()

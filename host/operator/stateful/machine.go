@@ -243,6 +243,8 @@ type Step struct {
 	short, queuesInput bool
 	// routeGrowth is that of the Operator, and routedBytes what the routes make of the results that were cut.
 	routeGrowth, routedBytes int64
+	// hasLargeResult is set once a result has ended because of its size. With endsAtLargeResult, the step is then full.
+	hasLargeResult, endsAtLargeResult bool
 }
 
 // Assigned is the origin that a Forwarder gives a row of the Input.
@@ -254,7 +256,7 @@ type Assigned struct {
 // Full reports whether the step has so many results that the machine should yield, so that the outbox
 // can apply backpressure.
 func (s *Step) Full() bool {
-	if s.queuesInput || s.short && len(s.Results) > 0 {
+	if s.queuesInput || s.short && len(s.Results) > 0 || s.endsAtLargeResult && s.hasLargeResult {
 		return true
 	}
 	return len(s.Results) >= resultsPerStep || s.routedBytes >= routedStepBytes

@@ -163,7 +163,9 @@ func (u *unit) storeParcel(p *parcel) {
 // addParcel schedules a stored parcel to be sent once the current round is durable.
 func (u *unit) addParcel(p *parcel) {
 	p.unit, p.oldest = u, slices.Min(p.piece.Low)
-	p.bytes = p.piece.Bytes() + 24*int64(len(p.numbers)) + parcelOverhead
+	size := p.piece.Bytes()
+	p.bytes = size + 24*int64(len(p.numbers)) + parcelOverhead
+	u.noteResultSize(size, len(p.numbers))
 	if u.op.config.Spec.Paces {
 		u.lastReleased = max(u.lastReleased, slices.Max(p.piece.Low))
 	}

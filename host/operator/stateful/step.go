@@ -41,6 +41,7 @@ func (u *unit) run(l *lanes.Lane, now vtime.Logical, f func(*Step)) {
 	s.inView = ast.IsGenerated(u.op.Plan.Definition)
 	s.routeGrowth = u.op.routeGrowth.Load()
 	s.yielded = u.lag.active && u.spec.Commutes && !u.spec.Revises
+	s.endsAtLargeResult = u.region != nil && u.spec.multipliesRows()
 	s.short = u.spec.Revises && u.revisesInShortSteps()
 	if u.pacing.slicing {
 		s.sliceEnd = osclock.Mono().Add(stepSlice)

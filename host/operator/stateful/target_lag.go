@@ -78,7 +78,7 @@ func (u *unit) followTarget() {
 func (u *unit) hasCheapTarget() bool {
 	t := &u.lag.target
 	return t.ordered && u.lag.active && !t.reached && u.lane.Now().Before(t.cheapUntil) &&
-		t.excessWork <= u.op.lagLimits().PerEpoch/cheapTargetDivisor
+		t.excessWork <= u.workLimits().PerEpoch/cheapTargetDivisor
 }
 
 // followerCost is revisionCost for a unit that revises nothing. The others wait for it only while its
@@ -86,7 +86,7 @@ func (u *unit) hasCheapTarget() bool {
 // since one revised row may match all stored rows.
 func (u *unit) followerCost() epoch.RevisionCost {
 	t := &u.lag.target
-	bounded := t.excessWork <= u.op.lagLimits().PerEpoch+u.status.bytes && !u.op.built.SlowCalls
+	bounded := t.excessWork <= u.workLimits().PerEpoch+u.status.bytes && !u.op.built.SlowCalls
 	if t.reached || t.ordered || t.set && bounded {
 		return epoch.NoRevision
 	}
