@@ -6,40 +6,16 @@ import (
 	"github.com/nervix-go/nervix/host/engine/outline"
 	"github.com/nervix-go/nervix/host/flow/epoch"
 	"github.com/nervix-go/nervix/host/kernel/ident"
-	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/operator/expander"
 	"github.com/nervix-go/nervix/host/operator/joiner"
-	"github.com/nervix-go/nervix/host/operator/runtime"
 )
 
 // mayLag reports whether the operator may fall behind, so that the writers of its epoch group need not wait for it.
 func (i *instance) mayLag() bool {
 	e := i.x.engine
 	return i.delaysCommits.Load() && !e.config.Transient && !e.upgrading.Load()
-}
-
-// readerGrowth returns stateful.Config.ReaderGrowth. Only the operators of a region need it.
-func (s site) readerGrowth() int64 {
-	multiplies := s.ref.Kind == ident.KindJoiner || s.ref.Kind == ident.KindExpander
-	if s.region == nil || !multiplies || ast.IsWriteLog(s.plan.Definition) {
-		return 0
-	}
-	return int64(growthBehind(s.whole, s.whole.ByRef[s.ref]))
-}
-
-// growthBehind estimates by how much the stateless operators behind a part of a view multiply its rows' size.
-func growthBehind(whole *outline.Outline, plan *model.Node) float64 {
-	growth := 1.0
-	for _, relay := range whole.Outputs[plan] {
-		for _, reader := range whole.Readers[relay] {
-			if !holdsRows(reader) && ast.OwnerOf(reader.Definition) == ast.OwnerOf(plan.Definition) {
-				growth = max(growth, max(runtime.Growth(reader), 1)*growthBehind(whole, reader))
-			}
-		}
-	}
-	return min(growth, types.MaxPayload)
 }
 
 // publishedDownstream implements stateful.Config.Published.

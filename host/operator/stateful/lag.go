@@ -46,7 +46,7 @@ const (
 )
 
 const (
-	lowDiskReason     = "it lags, and has stopped because the disk is nearly full; drop it, or add space"
+	lowDiskReason     = "it lags, and has stopped because the disk is nearly full; drop it, or add space or inodes"
 	failedReason      = "its state was discarded when the disk was nearly full"
 	lagReason         = "it lags behind its inputs, because a join makes many pairs from each row; check its condition"
 	slowJoinReason    = "it lags behind its inputs, because a function is slow for the pairs of a join"
@@ -78,9 +78,8 @@ type lagState struct {
 	batchRows int
 	// applying is set while the unit's input is such a batch.
 	applying bool
-	// resultWeight is the size of its last results in units of bytesPerWork.
-	resultWeight int64
 
+	sizes    rowSizes
 	buffer   bufferLag
 	revision revisionLag
 	target   targetLag
@@ -164,7 +163,7 @@ func (u *unit) exceedsWorkLimit() bool {
 		return true
 	}
 	limits := u.workLimits()
-	excess := u.lag.work - limits.PerRow*u.group.rows
+	excess := u.lag.work - u.proportionalWork(u.group.rows)
 	if u.op.config.Spec.Revises && excess > limits.PerEpoch/revisionDivisor {
 		return excess > limits.PerEpoch || !u.awaitsPublication()
 	}
@@ -345,7 +344,7 @@ func (u *unit) applyQueued(l *lanes.Lane, now vtime.Logical) bool {
 
 	g.taken += taken
 	g.backlog -= taken
-	g.target.excessWork -= taken * u.op.lagLimits().PerRow
+	g.target.excessWork -= u.proportionalWork(taken)
 	g.batchRows = min(2*int(taken)+1, maxTakenRows)
 	if u.runner.detached != nil { // a join discards a slow evaluation of several rows
 		g.batchRows = 1

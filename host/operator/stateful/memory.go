@@ -183,9 +183,9 @@ const (
 	routedStepBytes   = 16 << 20
 )
 
-// setRouteGrowth records by how much the routes of a plan, and their readers, multiply a result.
+// setRouteGrowth records by how much the routes of a plan multiply a result.
 func (o *Operator) setRouteGrowth(plan *model.Node) {
-	growth := int64(min(max(runtime.Growth(plan), 1)*float64(o.readerGrowth()), types.MaxPayload))
+	growth := int64(min(runtime.Growth(plan), types.MaxPayload))
 	if growth < largeGrowth {
 		growth = 0
 	}

@@ -2,37 +2,83 @@
 
 package stateful
 
+import "github.com/nervix-go/nervix/host/kernel/batch"
+
 // A join or expander counts its results as work, but a wide row takes much longer to store than a narrow one.
 // So the limits of such a unit shrink with the size that its rows reach downstream.
 
 // bytesPerWork is the size of a result for which LagLimits are meant.
 const bytesPerWork = 64
 
+// rowSizes has the mean bytes of a row in a unit's last input and in its last results. They are 0 at first.
+type rowSizes struct{ input, result int64 }
+
 // multipliesRows reports whether the unit may lag because it makes many results from each row.
 func (s *Spec) multipliesRows() bool { return s.Commutes && !s.Revises && !s.Buffers }
 
-// readerGrowth returns Config.ReaderGrowth, or 1 if that is small or does not concern the operator.
+// readerGrowth returns the result of Config.ReaderGrowth, or 1 if that is small.
 func (o *Operator) readerGrowth() int64 {
-	if o.config.ReaderGrowth < largeGrowth || !o.config.Spec.multipliesRows() {
+	if o.config.ReaderGrowth == nil {
 		return 1
 	}
-	return o.config.ReaderGrowth
+	if growth := o.config.ReaderGrowth(); growth >= largeGrowth {
+		return growth
+	}
+	return 1
 }
 
-// noteResultSize estimates the weight of the unit's next results from some new ones.
-func (u *unit) noteResultSize(bytes int64, rows int) {
+// stepGrowth returns Step.routeGrowth. The steps of a join also make small results for its readers.
+func (u *unit) stepGrowth() int64 {
+	growth := u.op.routeGrowth.Load()
+	if !u.spec.multipliesRows() || u.op.readerGrowth() == 1 {
+		return growth
+	}
+	return min(max(growth, 1)*u.op.readerGrowth(), routedResultBytes)
+}
+
+// noteInputSize records the size of the rows that the machine is about to get.
+func (u *unit) noteInputSize(in *batch.Batch) {
 	if u.op.config.Spec.multipliesRows() {
-		u.lag.resultWeight = bytes * u.op.readerGrowth() / int64(rows) / bytesPerWork
+		u.lag.sizes.input = batch.Piece{Record: in.Record}.Bytes() / int64(max(in.Rows(), 1))
 	}
 }
 
-// resultWeight returns how many narrow results one of the unit's is worth. It is at least 1.
-func (u *unit) resultWeight() int64 { return max(u.lag.resultWeight, 1) }
-
-// workLimits returns the operator's LagLimits for results of that weight. PerRow stays, because work in
-// proportion to the input is no reason to lag.
+// workLimits returns the operator's LagLimits, with PerEpoch adapted to the size of the unit's results.
 func (u *unit) workLimits() LagLimits {
 	limits := u.op.lagLimits()
-	limits.PerEpoch = max(limits.PerEpoch/u.resultWeight(), 1)
+	if u.op.config.Spec.multipliesRows() {
+		weight := max(u.lag.sizes.result*u.op.readerGrowth()/bytesPerWork, 1)
+		limits.PerEpoch = max(limits.PerEpoch/weight, 1)
+	}
 	return limits
+}
+
+// proportionalWork returns the work that some input rows may cause without a lag. That is less than
+// LagLimits.PerRow for each if their results are wider than they are.
+func (u *unit) proportionalWork(rows int64) int64 {
+	work := rows * u.op.lagLimits().PerRow
+	input, result := max(u.lag.sizes.input, bytesPerWork), u.lag.sizes.result
+	if result <= input || !u.op.config.Spec.multipliesRows() {
+		return work
+	}
+	return work * input / result
+}
+
+// readersAreBehind reports whether a unit that the epochs omit must wait for the views that widen its results.
+// No drain limits those in flight, and a pause would have to wait for all of them.
+func (u *unit) readersAreBehind() bool {
+	if u.epoch == nil || !u.outbox.hasUntracked() || !u.epoch.Loading[u.op.built.Ref.Name] {
+		return false
+	}
+	growth := u.op.readerGrowth()
+	if growth == 1 {
+		return false
+	}
+	var bytes int64
+	for _, p := range u.outbox.parcels {
+		if u.groupAwaits(p) {
+			bytes += p.bytes
+		}
+	}
+	return bytes*growth >= MaxOutboxBytes
 }

@@ -39,7 +39,7 @@ func (u *unit) run(l *lanes.Lane, now vtime.Logical, f func(*Step)) {
 	s.Upstream, s.Epoch = u.op.config.Upstream, u.epoch
 	s.Loaded = u.wait.loaded && !u.wait.lagging
 	s.inView = ast.IsGenerated(u.op.Plan.Definition)
-	s.routeGrowth = u.op.routeGrowth.Load()
+	s.routeGrowth = u.stepGrowth()
 	s.yielded = u.lag.active && u.spec.Commutes && !u.spec.Revises
 	s.endsAtLargeResult = u.region != nil && u.spec.multipliesRows()
 	s.short = u.spec.Revises && u.revisesInShortSteps()
@@ -216,6 +216,7 @@ func (u *unit) apply(l *lanes.Lane, now vtime.Logical, use func(*Step, *Input)) 
 	in := Input{Index: index, Batch: p.In, Rows: p.Rows, Abandoned: up.Abandoned}
 	in.Tags = u.op.inputTags
 	u.idleAt = l.Now().Add(idleDelay)
+	u.noteInputSize(p.In)
 	var known []uint32
 	if !inBulk {
 		u.origins.Read(p.In.Lineage, n, up.Identifies(index))
