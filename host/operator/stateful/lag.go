@@ -74,6 +74,8 @@ type lagState struct {
 	// backlog is what is left of the rows that were queued at its first drain, once drained is set.
 	drained bool
 	backlog int64
+	// shortfalls counts the later epochs in which the unit took less from its queue than it should.
+	shortfalls uint
 	// batchRows is how many rows the next step takes.
 	batchRows int
 	// applying is set while the unit's input is such a batch.
@@ -87,6 +89,11 @@ type lagState struct {
 }
 
 func (g *lagState) beginEpoch(now vtime.Mono) {
+	if !g.active {
+		g.shortfalls = 0
+	} else if g.owesRows() {
+		g.shortfalls++
+	}
 	g.work, g.queued, g.taken, g.epochAt = 0, 0, 0, now
 	g.delay, g.timedFrom = 0, vtime.Mono{}
 }
@@ -97,9 +104,13 @@ func (g *lagState) beginEpoch(now vtime.Mono) {
 // wait forever. So once the unit has worked off its first backlog, each epoch shortens the queue, as far as
 // the limit for a current unit allows.
 func (g *lagState) owesWork(limits LagLimits) bool {
+	return g.owesRows() && g.work < limits.PerEpoch && g.delay <= limits.RunnerDelay
+}
+
+// owesRows is owesWork without the limits.
+func (g *lagState) owesRows() bool {
 	converging := g.drained && g.backlog <= 0 && !g.target.set
-	withinLimits := g.work < limits.PerEpoch && g.delay <= limits.RunnerDelay
-	return converging && g.taken < takenPerQueued*g.queued && withinLimits
+	return converging && g.taken < takenPerQueued*g.queued
 }
 
 func (o *Operator) lagLimits() LagLimits { return cmp.Or(o.config.LagLimits, DefaultLagLimits) }
@@ -218,7 +229,7 @@ func (u *unit) workBehind(l *lanes.Lane, now vtime.Logical) (more bool) {
 	if u.op.config.Spec.Revises {
 		owesWork, advance = g.owesRevision, u.continueCycle
 	}
-	owed := draining && !held && owesWork(u.workLimits())
+	owed := draining && !held && owesWork(u.catchUpLimits())
 	u.group.exhausted = !owed
 	waits := l.Now().Before(u.backgroundAt) || u.pacing.active && u.yieldsToWriters(l.Now())
 	if held || !owed && waits && !u.revisionEnds() && !u.hasCheapTarget() {

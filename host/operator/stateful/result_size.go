@@ -53,6 +53,17 @@ func (u *unit) workLimits() LagLimits {
 	return limits
 }
 
+// catchUpLimits is workLimits for the work that an epoch waits for while the unit lags. The size of the results is
+// only an estimate, and must not let writers keep the unit behind forever. So each epoch that falls short doubles
+// the limit, up to that for narrow results.
+func (u *unit) catchUpLimits() LagLimits {
+	limits, ceiling := u.workLimits(), u.op.lagLimits().PerEpoch
+	for i := uint(0); i < u.lag.shortfalls && limits.PerEpoch < ceiling; i++ {
+		limits.PerEpoch = min(2*limits.PerEpoch, ceiling)
+	}
+	return limits
+}
+
 // proportionalWork returns the work that some input rows may cause without a lag. That is less than
 // LagLimits.PerRow for each if their results are wider than they are.
 func (u *unit) proportionalWork(rows int64) int64 {

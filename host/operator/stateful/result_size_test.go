@@ -2,7 +2,33 @@
 
 package stateful
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/nervix-go/nervix/host/kernel/vtime"
+)
+
+func TestCatchUpLimitGrowsWhileWritersKeepAWideJoinBehind(t *testing.T) {
+	u := &unit{op: &Operator{config: Config{Spec: Spec{Commutes: true}}}}
+	u.lag = lagState{active: true, drained: true, sizes: rowSizes{result: 4 * bytesPerWork}}
+	narrow := DefaultLagLimits.PerEpoch
+	for i, epoch := range []struct {
+		lags        bool
+		taken, want int64
+	}{
+		{true, 20, narrow / 4},
+		{true, 5, narrow / 2},
+		{true, 5, narrow},
+		{true, 5, narrow},
+		{false, 0, narrow / 4},
+	} {
+		u.lag.active, u.lag.queued, u.lag.taken = epoch.lags, 10, epoch.taken
+		u.lag.beginEpoch(vtime.Mono{})
+		if got := u.catchUpLimits().PerEpoch; got != epoch.want {
+			t.Errorf("the limit after epoch %d is %d, want %d", i, got, epoch.want)
+		}
+	}
+}
 
 func TestWideResultsExceedTheWorkLimitSooner(t *testing.T) {
 	join := Spec{Commutes: true}
