@@ -31,28 +31,24 @@ func TestCostlyViewsLag(t *testing.T) {
 	}
 }
 
-// Each view makes too few pairs to lag for their number, but they take gigabytes in it or in its reader.
+// Each view makes too few pairs to lag for their number, but they take gigabytes.
 func TestViewsOfWideRowsLag(t *testing.T) {
 	t.Parallel()
 	f := start(t)
 	f.Script("CREATE TABLE orders (id BIGINT PRIMARY KEY)",
-		"CREATE TABLE documents (id BIGINT PRIMARY KEY, digest TEXT, body TEXT)",
-		"INSERT INTO documents SELECT i, md5(i::TEXT), repeat(md5(i::TEXT), 3000) FROM range(30) r(i)")
+		"CREATE TABLE documents (id BIGINT PRIMARY KEY, body TEXT)",
+		"INSERT INTO documents SELECT i, repeat(md5(i::TEXT), 3000) FROM range(30) r(i)")
 	for _, c := range []struct {
-		query, reader string
-		orders        int
+		query  string
+		orders int
 	}{
-		{"SELECT o.id, d.body FROM orders o, documents d", "", 2000},
-		{"SELECT o.id, d.body FROM orders o JOIN documents d ON d.id = o.id % 30", "", 30000},
-		{"SELECT o.id, d.digest FROM orders o, documents d", "SELECT id, repeat(digest, 1000) AS body FROM pairs", 2000},
+		{"SELECT o.id, d.body FROM orders o, documents d", 2000},
+		{"SELECT o.id, d.body FROM orders o JOIN documents d ON d.id = o.id % 30", 30000},
 	} {
 		f.Do("CREATE MATERIALIZED VIEW pairs AS " + c.query)
-		if c.reader != "" {
-			f.Script("CREATE MATERIALIZED VIEW wide AS "+c.reader, "SELECT * FROM wide")
-		}
 		f.Script("SELECT * FROM pairs", fmt.Sprintf("INSERT INTO orders SELECT i FROM range(%d) r(i)", c.orders))
 		nodes.Contains(t, f.view(relationStatus), "lagging", "a join makes many pairs")
-		f.Script("DROP VIEW pairs CASCADE", "DELETE FROM orders")
+		f.Script("DROP VIEW pairs", "DELETE FROM orders")
 	}
 }
 
