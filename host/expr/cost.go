@@ -3,25 +3,30 @@
 package expr
 
 import (
+	"math"
 	"slices"
 	"strings"
 
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
-// maxCheapCount is the greatest constant length of a text or list that counts as cheap to make.
-const maxCheapCount = 1024
+const (
+	// maxCheapCount is the greatest constant length of a text or list that counts as cheap to make.
+	maxCheapCount = 1024
+	// maxCheapFactor is the greatest result of lengthFactor that does.
+	maxCheapFactor = maxCheapCount / RowFloor
+)
 
 // IsCostly reports whether the built-in functions of e, which may be nil, can take much longer than reading
 // the row: they compare all pairs of characters or elements, search with a regular expression, or make a
-// value of any length.
+// value that can be much longer than the row.
 func IsCostly(e ast.Expr) bool {
-	return containsCall(e, func(call *ast.Call) bool {
+	return lengthFactor(e) > maxCheapFactor || containsCall(e, func(call *ast.Call) bool {
 		switch call.Name.Name {
 		case "sql_levenshtein", "sql_damerau_levenshtein", "sql_jaro_similarity", "sql_jaro_winkler_similarity",
 			"sql_time_range":
 			return true
-		case "repeat", "lpad", "rpad", "sql_repeat_blob", "sql_list_repeat", "sql_list_resize":
+		case "lpad", "rpad", "sql_list_resize":
 			return len(call.Args) > 1 && mayBeLarge(call.Args[1])
 		case "sql_range":
 			return len(call.Args) > 1 && slices.ContainsFunc(call.Args[:2], mayBeLarge)
@@ -32,6 +37,51 @@ func IsCostly(e ast.Expr) bool {
 		}
 		return strings.Contains(string(call.Name.Name), "regexp_")
 	})
+}
+
+// lengthFactor estimates the length of the longest value in e, which may be nil, as a multiple of that of a field.
+// A constant text counts in units of RowFloor.
+func lengthFactor(e ast.Expr) (factor float64) {
+	switch e := e.(type) {
+	case *ast.Path:
+		return 1
+	case *ast.Literal:
+		return float64(max(len(e.Text), 1)) / RowFloor
+	}
+	ast.Walk(e, func(part ast.Expr) bool {
+		if part != e {
+			factor = max(factor, lengthFactor(part))
+		}
+		return part == e
+	})
+	if call, ok := e.(*ast.Call); ok {
+		factor *= copiesOf(call)
+	}
+	return factor
+}
+
+// copiesOf estimates how many times a call repeats its first argument.
+func copiesOf(call *ast.Call) float64 {
+	switch call.Name.Name {
+	case "repeat", "sql_repeat_blob", "sql_list_repeat":
+		if count, ok := lastLiteral(call); ok {
+			return float64(max(count.Int, 1))
+		}
+	case "replace", "sql_replace":
+		if replacement, ok := lastLiteral(call); ok {
+			return max(float64(len(replacement.Text))/rarity, 1)
+		}
+	default:
+		return 1
+	}
+	return math.Inf(1)
+}
+
+func lastLiteral(call *ast.Call) (literal *ast.Literal, ok bool) {
+	if len(call.Args) > 0 {
+		literal, ok = call.Args[len(call.Args)-1].(*ast.Literal)
+	}
+	return literal, ok
 }
 
 func containsCall(e ast.Expr, match func(*ast.Call) bool) (found bool) {

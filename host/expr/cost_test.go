@@ -3,6 +3,7 @@
 package expr_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/nervix-go/nervix/host/expr"
@@ -20,6 +21,17 @@ func TestIsCostly(t *testing.T) {
 		"sql_range(input.n, 10, 1, true)":       true,
 		"lpad(input.s, input.n, '0')":           true,
 		"rpad(input.s, input.n, '0')":           true,
+
+		"repeat(input.s, 16)":                    false,
+		"repeat(input.s, 1000)":                  true,
+		"repeat('-', 1000)":                      false,
+		"repeat('-', input.n)":                   true,
+		"repeat(upper(repeat(input.s, 10)), 10)": true,
+		"sql_replace(input.s, '&', '&amp;')":     false,
+		"sql_replace(input.s, 'a', input.t)":     true,
+
+		"concat(input.s, '" + strings.Repeat("a", 2000) + "')":          true,
+		"sql_replace(input.s, 'a', '" + strings.Repeat("a", 200) + "')": true,
 
 		"sql_regexp_matches(input.s, 'a+')":      true,
 		"sql_pg_regexp_match(input.s, 'a+', '')": true,

@@ -38,7 +38,7 @@ func (u *unit) outboxFull() bool {
 	if u.epoch != nil && u.group.congestion.active {
 		return u.blockingBytes() >= maxCongestedOutboxBytes
 	}
-	return u.blockingBytes() >= MaxOutboxBytes || u.readersAreBehind()
+	return u.blockingBytes() >= MaxOutboxBytes
 }
 
 // updateCongestion returns epoch.Report.Congestion.

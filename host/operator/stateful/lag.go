@@ -235,7 +235,7 @@ func (u *unit) workBehind(l *lanes.Lane, now vtime.Logical) (more bool) {
 	if held || !owed && waits && !u.revisionEnds() && !u.hasCheapTarget() {
 		return false
 	}
-	if u.outbox.bytes*u.op.readerGrowth() >= maxLagOutboxBytes {
+	if u.outbox.bytes >= maxLagOutboxBytes {
 		u.op.Flush()
 		return false
 	}
@@ -248,7 +248,7 @@ func (u *unit) workBehind(l *lanes.Lane, now vtime.Logical) (more bool) {
 		return true
 	}
 	if u.region != nil && !u.pacing.active && !u.spec.Revises {
-		u.gathering.lagTime += osclock.Mono().Sub(began) * time.Duration(u.op.readerGrowth())
+		u.gathering.lagTime += osclock.Mono().Sub(began)
 	}
 	if u.pacing.active && u.spec.Proportional { // its results cost more than its steps
 		u.pacing.stepAt, u.pacing.busy = began, l.AllBusy()

@@ -48,8 +48,6 @@ type Config struct {
 	// called on a lane, and often only for a Runner. Zero LagLimits stand for DefaultLagLimits.
 	MayLag    func() bool
 	LagLimits LagLimits
-	// ReaderGrowth, if set, estimates by what factor the views downstream multiply the size of the results.
-	ReaderGrowth func() int64
 	// Published, if set, returns the newest published epoch of the views downstream.
 	Published func(*epoch.State) epoch.Number
 	// LookupLags, if set, reports whether the table of a lookup lags. Its rows then belong to no epoch.

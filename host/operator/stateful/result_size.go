@@ -5,7 +5,8 @@ package stateful
 import "github.com/nervix-go/nervix/host/kernel/batch"
 
 // A join or expander counts its results as work, but a wide row takes much longer to store than a narrow one.
-// So the limits of such a unit shrink with the size that its rows reach downstream.
+// So the limits of such a unit shrink with the size of its results. An expression that widens them later has
+// a buffer of its own; see bufferLag.
 
 // bytesPerWork is the size of a result for which LagLimits are meant.
 const bytesPerWork = 64
@@ -15,26 +16,6 @@ type rowSizes struct{ input, result int64 }
 
 // multipliesRows reports whether the unit may lag because it makes many results from each row.
 func (s *Spec) multipliesRows() bool { return s.Commutes && !s.Revises && !s.Buffers }
-
-// readerGrowth returns the result of Config.ReaderGrowth, or 1 if that is small.
-func (o *Operator) readerGrowth() int64 {
-	if o.config.ReaderGrowth == nil {
-		return 1
-	}
-	if growth := o.config.ReaderGrowth(); growth >= largeGrowth {
-		return growth
-	}
-	return 1
-}
-
-// stepGrowth returns Step.routeGrowth. The steps of a join also make small results for its readers.
-func (u *unit) stepGrowth() int64 {
-	growth := u.op.routeGrowth.Load()
-	if !u.spec.multipliesRows() || u.op.readerGrowth() == 1 {
-		return growth
-	}
-	return min(max(growth, 1)*u.op.readerGrowth(), routedResultBytes)
-}
 
 // noteInputSize records the size of the rows that the machine is about to get.
 func (u *unit) noteInputSize(in *batch.Batch) {
@@ -47,7 +28,7 @@ func (u *unit) noteInputSize(in *batch.Batch) {
 func (u *unit) workLimits() LagLimits {
 	limits := u.op.lagLimits()
 	if u.op.config.Spec.multipliesRows() {
-		weight := max(u.lag.sizes.result*u.op.readerGrowth()/bytesPerWork, 1)
+		weight := max(u.lag.sizes.result/bytesPerWork, 1)
 		limits.PerEpoch = max(limits.PerEpoch/weight, 1)
 	}
 	return limits
@@ -73,23 +54,4 @@ func (u *unit) proportionalWork(rows int64) int64 {
 		return work
 	}
 	return work * input / result
-}
-
-// readersAreBehind reports whether a unit that the epochs omit must wait for the views that widen its results.
-// No drain limits those in flight, and a pause would have to wait for all of them.
-func (u *unit) readersAreBehind() bool {
-	if u.epoch == nil || !u.outbox.hasUntracked() || !u.epoch.Loading[u.op.built.Ref.Name] {
-		return false
-	}
-	growth := u.op.readerGrowth()
-	if growth == 1 {
-		return false
-	}
-	var bytes int64
-	for _, p := range u.outbox.parcels {
-		if u.groupAwaits(p) {
-			bytes += p.bytes
-		}
-	}
-	return bytes*growth >= MaxOutboxBytes
 }

@@ -33,23 +33,21 @@ func TestCatchUpLimitGrowsWhileWritersKeepAWideJoinBehind(t *testing.T) {
 func TestWideResultsExceedTheWorkLimitSooner(t *testing.T) {
 	join := Spec{Commutes: true}
 	for _, c := range []struct {
-		name               string
-		spec               Spec
-		sizes              rowSizes
-		growth, rows, work int64
-		lags               bool
+		name       string
+		spec       Spec
+		sizes      rowSizes
+		rows, work int64
+		lags       bool
 	}{
-		{"narrow pairs", join, rowSizes{20, 40}, 0, 1, 60_000, false},
-		{"many narrow pairs", join, rowSizes{20, 40}, 0, 1, 70_000, true},
-		{"wide pairs", join, rowSizes{20, 3200}, 0, 1, 2000, true},
-		{"few wide pairs", join, rowSizes{20, 3200}, 0, 1, 1000, false},
-		{"pairs that a reader widens", join, rowSizes{20, 40}, 100, 1, 2000, true},
-		{"pairs that a reader widens a little", join, rowSizes{20, 40}, largeGrowth - 1, 1, 60_000, false},
-		{"a wide result for each wide row", join, rowSizes{3000, 3200}, 100, 50_000, 50_000, false},
-		{"a wide result for each narrow row", join, rowSizes{20, 100_000}, 0, 100, 100, true},
-		{"a revision", Spec{Commutes: true, Revises: true}, rowSizes{20, 3200}, 100, 1, 2000, false},
+		{"narrow pairs", join, rowSizes{20, 40}, 1, 60_000, false},
+		{"many narrow pairs", join, rowSizes{20, 40}, 1, 70_000, true},
+		{"wide pairs", join, rowSizes{20, 3200}, 1, 2000, true},
+		{"few wide pairs", join, rowSizes{20, 3200}, 1, 1000, false},
+		{"a wide result for each wide row", join, rowSizes{3000, 3200}, 50_000, 50_000, false},
+		{"a wide result for each narrow row", join, rowSizes{20, 100_000}, 100, 100, true},
+		{"a revision", Spec{Commutes: true, Revises: true}, rowSizes{20, 3200}, 1, 2000, false},
 	} {
-		u := &unit{op: &Operator{config: Config{Spec: c.spec, ReaderGrowth: func() int64 { return c.growth }}}}
+		u := &unit{op: &Operator{config: Config{Spec: c.spec}}}
 		u.lag.sizes, u.group.rows, u.lag.work = c.sizes, c.rows, c.work
 		if got := u.exceedsWorkLimit(); got != c.lags {
 			t.Errorf("%s: the limit is exceeded: %v", c.name, got)

@@ -39,7 +39,7 @@ func (u *unit) run(l *lanes.Lane, now vtime.Logical, f func(*Step)) {
 	s.Upstream, s.Epoch = u.op.config.Upstream, u.epoch
 	s.Loaded = u.wait.loaded && !u.wait.lagging
 	s.inView = ast.IsGenerated(u.op.Plan.Definition)
-	s.routeGrowth = u.stepGrowth()
+	s.routeGrowth = u.op.routeGrowth.Load()
 	s.yielded = u.lag.active && u.spec.Commutes && !u.spec.Revises
 	s.endsAtLargeResult = u.region != nil && u.spec.multipliesRows()
 	s.short = u.spec.Revises && u.revisesInShortSteps()

@@ -50,6 +50,15 @@ func TestViewsOfWideRowsLag(t *testing.T) {
 		nodes.Contains(t, f.view(relationStatus), "lagging", "a join makes many pairs")
 		f.Script("DROP VIEW pairs", "DELETE FROM orders")
 	}
+
+	// These rows are narrow until a later view widens them.
+	for input, orders := range map[string]int{"orders o": 60000, "orders o, documents d": 2000} {
+		f.Script("CREATE MATERIALIZED VIEW narrow AS SELECT o.id, md5(o.id::TEXT) AS digest FROM "+input,
+			"CREATE MATERIALIZED VIEW wide AS SELECT id, repeat(digest, 1000) AS body FROM narrow", "SELECT * FROM wide",
+			fmt.Sprintf("INSERT INTO orders SELECT i FROM range(%d) r(i)", orders))
+		nodes.Equal(t, f.view("(SELECT status FROM nervix.relations WHERE name = 'wide')"), "status=lagging")
+		f.Script("DROP VIEW narrow CASCADE", "DELETE FROM orders")
+	}
 }
 
 // Every commit changes all results. The view must miss some commits, and still advance while they continue.
