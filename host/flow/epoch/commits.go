@@ -3,6 +3,7 @@
 package epoch
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
@@ -29,7 +30,7 @@ type CommitCount struct {
 }
 
 // MergeScope names the operators of a lagging view that lack several commits. It is stored, because a
-// restart or change abandons the targets that keep those commits apart.
+// restart abandons the targets that keep those commits apart.
 type MergeScope uint8
 
 const (
@@ -44,6 +45,8 @@ const (
 // commitCounts has the CommitCount of each operator that is behind, or has caught up in the last epoch.
 type commitCounts struct {
 	byOperator map[ident.Name]CommitCount
+	// inherited has the counts for the targets of the previous coordinator, until the first epoch.
+	inherited map[ident.Name]CommitCount
 	// published is the last epoch of this coordinator, or 0. It is exact unless it followed a recovery,
 	// after which nobody knows which tables have changed.
 	published Number
@@ -104,6 +107,8 @@ func (c *Coordinator) startCounts() {
 			counts.byOperator[name] = CommitCount{Committed: n, Due: n}
 		}
 	}
+	maps.Copy(counts.byOperator, counts.inherited)
+	counts.inherited = nil
 }
 
 // addViewOperators adds the operators above a reader to a set, up to the nearest tables.
@@ -158,6 +163,13 @@ func (c *Coordinator) addCommits() {
 	for table := range counts.written {
 		if c.group.Operators[table].Level <= c.state.Level && !c.state.Loading[table] {
 			c.addDownstream(counts.affected, table)
+		}
+	}
+
+	// A restarted table does not report an earlier commit of this epoch, which needs a target of its own.
+	for _, t := range c.targets.active {
+		if c.recovered && t.ordered {
+			maps.Copy(counts.affected, t.members)
 		}
 	}
 	c.updateMerged()

@@ -10,14 +10,16 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 )
 
+func commitOperator(level int, table string, next ...ident.Name) Operator {
+	return Operator{
+		Role: Role{Level: level}, Table: table, Shards: []ident.Shard{0, 1},
+		Next: map[ident.Name][]ident.Name{"out": next},
+	}
+}
+
 // newCommitScript drives log -> ids -> sum -> totals, where ids is a writable table.
 func newCommitScript(t *testing.T, records map[ident.Name]Record) *script {
-	op := func(level int, table string, next ...ident.Name) Operator {
-		return Operator{
-			Role: Role{Level: level}, Table: table, Shards: []ident.Shard{0, 1},
-			Next: map[ident.Name][]ident.Name{"out": next},
-		}
-	}
+	op := commitOperator
 	group := &Group{WriteLog: "log", SharesRecord: true, Operators: map[ident.Name]Operator{
 		"log": op(0, "", "ids"), "ids": op(2, "i", "sum"), "sum": op(4, "", "totals"), "totals": op(6, "t"),
 	}}
@@ -84,4 +86,79 @@ func TestOrderedTargetQueuesEachCommitUpToALimit(t *testing.T) {
 	}
 	s.publishCommit(working)
 	wantEqual(t, true, s.state.Targets["sum"] != first)
+}
+
+// newChainScript adds rank between ids and sum, and a second sum with its table beside the first.
+func newChainScript(t *testing.T) *script {
+	group := newCommitScript(t, nil).group
+	group.Operators["rank"] = commitOperator(3, "", "sum", "sum2")
+	group.Operators["ids"].Next["out"] = []ident.Name{"rank"}
+	group.Operators["sum2"] = commitOperator(4, "", "totals2")
+	group.Operators["totals2"] = commitOperator(6, "t2")
+	s := &script{Coordinator: NewCoordinator(group, nil, 100), t: t}
+	s.answer(Summary{})
+	s.publishChain(false, Summary{}, Summary{})
+	return s
+}
+
+// publishChain publishes an epoch with the summaries of rank and of the sums. Both tables have subscribers.
+func (s *script) publishChain(commit bool, rank, sums Summary) {
+	for !s.publishing {
+		summary := map[int]Summary{3: rank, 4: sums}[s.state.Level]
+		summary.Pending, summary.Ordered = true, []ident.Name{"totals", "totals2"}
+		if commit {
+			summary.Changed = []ident.Name{"ids"}
+		}
+		s.answer(summary)
+	}
+	s.stored()
+	wantEqual(s.t, nil, s.state.Merged)
+}
+
+func TestOrderedTargetsAreExtendedUpstream(t *testing.T) {
+	s := newChainScript(t)
+	s.publishChain(true, Summary{}, revising(LongRevision, true, "sum"))
+	first := s.state.Targets["sum"]
+	s.publishChain(true, Summary{}, revising(LongRevision, true, "sum", "sum2"))
+	second := s.state.Targets["sum2"]
+	s.publishChain(true, revising(LongRevision, true, "rank"), Summary{})
+	third := s.state.Targets["rank"]
+	wantEqual(t, true, 0 < first && first < second && second < third)
+	wantEqual(t, map[ident.Name]map[int]TargetID{"sum": {0: third}, "sum2": {0: third}}, s.state.InputTargets)
+
+	// Each table gets its own commits, although the sums have no rows to defer, and so no longer lag.
+	s.publishChain(false, Summary{}, Summary{})
+	wantEqual(t, TargetProgress{Reached: first, Next: second, Newest: third}, s.TargetProgress("totals"))
+	wantEqual(t, TargetProgress{Next: second, Newest: third}, s.TargetProgress("totals2"))
+	s.publishChain(false, Summary{}, Summary{})
+	wantEqual(t, second, s.TargetProgress("totals").Reached)
+	wantEqual(t, second, s.TargetProgress("totals2").Reached)
+	wantEqual(t, true, s.records.of("totals2").Lagging)
+
+	s.publishChain(false, revising(LongRevision, true, "rank"), Summary{})
+	wantEqual(t, TargetProgress{Next: third, Newest: third}, s.TargetProgress("totals"))
+	s.publishChain(false, Summary{}, Summary{})
+	wantEqual(t, false, s.records.of("totals").Lagging)
+	wantEqual(t, nil, s.state.Targets)
+}
+
+func TestSuccessorContinuesTheTargetsThatAChangeLeavesAlone(t *testing.T) {
+	for input, continues := range map[ident.Name]bool{"ids": true, "totals": false} {
+		s := newChainScript(t)
+		s.publishChain(true, Summary{}, revising(LongRevision, true, "sum"))
+		s.publishChain(true, Summary{}, revising(LongRevision, true, "sum"))
+		target := s.state.Targets["sum"]
+
+		group := newChainScript(t).group
+		group.Operators["new"] = commitOperator(8, "n")
+		group.Operators[input].Next["feed"] = []ident.Name{"new"}
+		s.Coordinator = s.Successor(group, map[ident.Name]Record{"totals": s.records.of("totals")})
+		s.answer(Summary{})
+		wantEqual(t, continues, s.state.Targets["sum"] == target)
+		for range 3 {
+			s.answer(Summary{})
+		}
+		_, merged := s.state.Merged["totals"]
+		wantEqual(t, continues, !merged)
+	}
 }

@@ -228,14 +228,14 @@ func (c *Coordinator) recover(now vtime.Mono) {
 	for _, s := range c.summaries {
 		if s.Newest > c.state.Epoch {
 			c.state.Epoch = s.Newest
-			c.reopen = true
+			c.reopen, c.targets.active = true, nil
 		}
 	}
 	if c.reopen {
 		c.reopen, c.recovered = false, true
-		c.state.Stalled, c.state.Targets, c.state.NewestTargets = nil, nil, nil
-		c.targets.active = nil
+		c.state.Stalled = nil
 		c.open(now)
+		c.resumeOrderedTargets()
 		c.setPending(now)
 	}
 }
@@ -370,6 +370,7 @@ func (c *Coordinator) stepShut(now vtime.Mono) {
 	clear(c.targets.unbounded)
 	c.omitStalled()
 	c.addLoading()
+	c.omitWaitingMembers()
 	c.state.Level = c.nextLevel()
 	c.beginRound(Drain)
 	c.drainAt = now
@@ -402,7 +403,7 @@ func (c *Coordinator) nextLevel() (next int) {
 func (c *Coordinator) addLoading() {
 	for s := range c.answers {
 		if len(s.Loading) > 0 {
-			c.omit(s.Loading)
+			c.omit(s.Loading, nil)
 		}
 		for name := range s.Loading {
 			c.targets.incomplete[name] = true
@@ -410,14 +411,14 @@ func (c *Coordinator) addLoading() {
 	}
 }
 
-// omit removes some operators from the epoch, with all that is downstream of them.
-func (c *Coordinator) omit(nearest map[ident.Name]Delay) {
+// omit removes some operators from the epoch, with all that is downstream of them up to those in spared.
+func (c *Coordinator) omit(nearest map[ident.Name]Delay, spared map[ident.Name]bool) {
 	causes, omitted := make(map[ident.Name]Delay), make(map[ident.Name]bool)
 	maps.Copy(causes, c.loading)
 	maps.Copy(omitted, c.state.Loading)
 	var spread func(ident.Name, Delay)
 	spread = func(name ident.Name, cause Delay) {
-		if omitted[name] && causes[name].Or(cause) == causes[name] {
+		if spared[name] || omitted[name] && causes[name].Or(cause) == causes[name] {
 			return
 		}
 		omitted[name], causes[name] = true, cause

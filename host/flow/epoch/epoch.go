@@ -81,9 +81,12 @@ type State struct {
 	// DeferredInputs has the indexes of the inputs that each of those readers defers. An operator
 	// without an entry defers all.
 	DeferredInputs map[ident.Name][]int `json:",omitempty"`
-	// NewestTargets has the operators that must keep commits apart. New input belongs after this target.
-	// The IDs from that in Targets up to this one ascend.
+	// NewestTargets has the operators that must keep commits apart, with the ID of the last epoch. New input
+	// belongs to the first target that is greater.
 	NewestTargets map[ident.Name]TargetID `json:",omitempty"`
+	// InputTargets has the exceptions, by the index of the input: its producers have begun to lag later, and
+	// have no rows beyond this target until the operator has got there too.
+	InputTargets map[ident.Name]map[int]TargetID `json:",omitempty"`
 	// Merged has the operators whose next epoch combines commits that their tables have published
 	// separately. The value is the operator's last epoch, or 0 if that is unknown or it has had none.
 	Merged map[ident.Name]Number `json:",omitempty"`

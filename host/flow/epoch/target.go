@@ -71,7 +71,9 @@ type targetSet struct {
 }
 
 // HasTargets reports whether the last epoch had an operator that accepts targets.
-func (c *Coordinator) HasTargets() bool { return len(c.targets.revisions) > 0 }
+func (c *Coordinator) HasTargets() bool {
+	return len(c.targets.revisions) > 0 || slices.ContainsFunc(c.targets.active, (*target).hasWaitingMembers)
+}
 
 // AlignTargets names the lagging tables that queries read together. Their next targets are the same epoch.
 func (c *Coordinator) AlignTargets(tables []ident.Name) { c.targets.aligned = tables }
@@ -94,7 +96,7 @@ func (c *Coordinator) TargetProgress(table ident.Name) (p TargetProgress) {
 		p.Reached = c.targets.reached[table]
 	}
 	if t := c.targetOf(table); t != nil {
-		p.Next, p.Newest = t.id, t.newest()
+		p.Next, p.Newest = t.idOf(table), t.newest()
 		p.IsNew = p.Newest == TargetID(c.state.Round)
 	}
 	return p
@@ -125,24 +127,31 @@ func (c *Coordinator) addRevisions() {
 		if c.group.Operators[name].Level != c.state.Level {
 			continue
 		}
+		var reached *target
+		if !r.Working {
+			reached = c.targetOf(name)
+		}
+		readers := make(map[ident.Name]bool)
+		c.addDownstream(readers, name)
+		c.omitUnlessAt(reached, readers, r.Cause)
+	}
+}
 
-		// If the operator is at its target, the members behind it are drained, but keep the cause
-		// of their lag. All other readers are omitted.
-		t := c.targetOf(name)
-		var drained []ident.Name
-		omitted := make(map[ident.Name]Delay)
-		for _, reader := range c.addDownstream(make(map[ident.Name]bool), name) {
-			if !r.Working && t != nil && t.members[reader] {
-				drained = append(drained, reader)
-			} else {
-				omitted[reader] = r.Cause
-			}
+// omitUnlessAt omits some operators that are behind a lag, except those that work toward the ID of t, which may
+// be nil. Those are drained, but keep the cause of their lag.
+func (c *Coordinator) omitUnlessAt(t *target, behind map[ident.Name]bool, cause Delay) {
+	drained, omitted := make(map[ident.Name]bool), make(map[ident.Name]Delay)
+	for name := range behind {
+		if t != nil && t.members[name] && !t.waits(name) {
+			drained[name] = true
+		} else {
+			omitted[name] = cause
 		}
-		c.omit(omitted) // also makes c.loading a new map
-		for _, reader := range drained {
-			set.reached[reader] = t.id
-			c.loading[reader] = c.loading[reader].Or(r.Cause)
-		}
+	}
+	c.omit(omitted, drained) // also makes c.loading a new map
+	for name := range drained {
+		c.targets.reached[name] = t.id
+		c.loading[name] = c.loading[name].Or(cause)
 	}
 }
 
@@ -155,7 +164,7 @@ func (c *Coordinator) omitUnbounded(name ident.Name, cause Delay) {
 			nearest[reader] = cause
 		}
 	}
-	c.omit(nearest)
+	c.omit(nearest, nil)
 }
 
 // renewTargets sets State.Targets for an epoch that has just opened. No operator has taken input since its
@@ -163,14 +172,13 @@ func (c *Coordinator) omitUnbounded(name ident.Name, cause Delay) {
 func (c *Coordinator) renewTargets() {
 	defer c.publishCounts()
 	set, previous := &c.targets, c.state.Targets
-	c.state.Targets, c.state.DeferredInputs, c.state.NewestTargets = nil, nil, nil
-	if len(set.revisions)+len(set.unbounded) == 0 {
+	c.clearAnnouncements()
+	if !c.HasTargets() && len(set.unbounded) == 0 {
 		set.active = nil
 		clear(set.missed)
 		return
 	}
-	c.state.Targets, c.state.DeferredInputs = make(map[ident.Name]TargetID), make(map[ident.Name][]int)
-	c.state.NewestTargets = make(map[ident.Name]TargetID)
+	c.extendOrderedTargets()
 	c.endTargets()
 	c.beginOrderedTargets()
 
@@ -197,14 +205,27 @@ func (c *Coordinator) renewTargets() {
 	}
 }
 
+func (c *Coordinator) clearAnnouncements() {
+	c.state.Targets, c.state.DeferredInputs, c.state.NewestTargets, c.state.InputTargets = nil, nil, nil, nil
+}
+
+// announce adds a target to the state of an epoch that has just opened.
 func (c *Coordinator) announce(t *target) {
+	s := &c.state
+	if s.Targets == nil {
+		s.Targets, s.DeferredInputs = make(map[ident.Name]TargetID), make(map[ident.Name][]int)
+		s.NewestTargets, s.InputTargets = make(map[ident.Name]TargetID), make(map[ident.Name]map[int]TargetID)
+	}
 	for name := range t.members {
-		c.state.Targets[name] = t.id
+		s.Targets[name] = t.idOf(name)
 		if t.ordered {
-			c.state.NewestTargets[name] = t.newest()
+			s.NewestTargets[name] = TargetID(s.Round)
 		}
 	}
-	maps.Copy(c.state.DeferredInputs, t.deferred)
+	maps.Copy(s.DeferredInputs, t.deferred)
+	for name, inputs := range t.inputTargets {
+		s.InputTargets[name] = maps.Clone(inputs)
+	}
 }
 
 // endTargets removes the active targets that the last epoch has published or made useless.

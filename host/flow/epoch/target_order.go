@@ -3,6 +3,7 @@
 package epoch
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -33,6 +34,18 @@ func (t *target) newest() TargetID {
 	return t.queued[len(t.queued)-1].id
 }
 
+// enqueue adds an entry to t.queued, or to the one with its ID.
+func (t *target) enqueue(next queuedTarget) {
+	i, found := slices.BinarySearchFunc(t.queued, next.id, func(q queuedTarget, id TargetID) int {
+		return cmp.Compare(q.id, id)
+	})
+	if found {
+		t.queued[i].affected = slices.Concat(t.queued[i].affected, next.affected)
+	} else {
+		t.queued = slices.Insert(t.queued, i, next)
+	}
+}
+
 // queuedCommits returns how many of the queued targets affect an operator. t may be nil.
 func (t *target) queuedCommits(name ident.Name) (n int) {
 	for i := 0; t != nil && i < len(t.queued); i++ {
@@ -55,54 +68,80 @@ func (c *Coordinator) orderedReaders(t *target) (readers []ident.Name) {
 	return readers
 }
 
-// beginOrderedTargets activates the targets that can still give some reader each commit.
-func (c *Coordinator) beginOrderedTargets() {
+// planOrderedTargets returns targets at the last epoch for the operators that have begun to lag, if their
+// members can follow at once.
+func (c *Coordinator) planOrderedTargets() []*target {
 	set := &c.targets
 	wanted := slices.ContainsFunc(c.shards, func(shard ident.Shard) bool { return len(c.summaries[shard].Ordered) > 0 })
 	if !wanted {
-		return
+		return nil
 	}
-	lagging := union(slices.Collect(maps.Keys(set.revisions)), slices.Collect(maps.Keys(set.unbounded)))
-	for _, t := range c.planTargets(lagging) {
-		// There is no time to announce it. Within a shard, no row can overtake it anyway.
-		prepared := true
+	planned := c.planTargets(union(slices.Collect(maps.Keys(set.revisions)), slices.Collect(maps.Keys(set.unbounded))))
+	for _, t := range planned {
+		t.id, t.ordered = TargetID(c.state.Round), true
+	}
+
+	// There is no time to announce them. Within a shard, no row can overtake a target anyway.
+	return slices.DeleteFunc(planned, func(t *target) bool {
 		for name, inputs := range t.deferred {
-			prepared = prepared && (len(inputs) == 0 || c.sharesShardWithProducers(name))
+			if len(inputs) > 0 && !c.sharesShardWithProducers(name) {
+				return true
+			}
 		}
-		if prepared && slices.ContainsFunc(c.orderedReaders(t), c.lacksAtMostOneCommit) {
-			t.id, t.ordered = TargetID(c.state.Round), true
-			set.active = append(set.active, t)
+		return false
+	})
+}
+
+// beginOrderedTargets activates the targets that can still give some reader each commit.
+func (c *Coordinator) beginOrderedTargets() {
+	for _, t := range c.planOrderedTargets() {
+		if slices.ContainsFunc(c.orderedReaders(t), c.lacksAtMostOneCommit) {
+			c.targets.active = append(c.targets.active, t)
 		}
+	}
+}
+
+// resumeOrderedTargets sets State.Targets for an epoch that has been opened again. A member that has restarted
+// with deferred rows reports itself as unbounded, which ends its target.
+func (c *Coordinator) resumeOrderedTargets() {
+	c.clearAnnouncements()
+	c.targets.active = slices.DeleteFunc(c.targets.active, func(t *target) bool { return !t.ordered })
+	for _, t := range c.targets.active {
+		c.announce(t)
 	}
 }
 
 // advanceOrdered follows the epoch that was just published. It reports false if the target ends.
 func (c *Coordinator) advanceOrdered(t *target) bool {
 	set := &c.targets
-	if len(c.orderedReaders(t)) == 0 || slices.ContainsFunc(t.revisers, c.isBehind) {
+	lacksInput := func(reviser ident.Name) bool { return c.isBehind(reviser) && !t.waits(reviser) }
+	if len(c.orderedReaders(t)) == 0 || slices.ContainsFunc(t.revisers, lacksInput) {
 		return false
 	}
 
-	// The epoch can become a target only if all members have its whole input.
+	// The epoch can become a target only if all members have its whole input. If some have only just been added,
+	// it has omitted their readers, which therefore count as working.
 	next := queuedTarget{id: TargetID(c.state.Round)}
 	var lags, working bool
 	for name := range t.members {
-		if set.unbounded[name] || !c.otherInputsAreComplete(t, name) {
+		if set.unbounded[name] && !t.waits(name) || !c.otherInputsAreComplete(t, name) {
 			return false
 		}
-		if set.commits.affected[name] {
+		isNew := t.firstIDs[name] == next.id
+		if set.commits.affected[name] && !isNew {
 			next.affected = append(next.affected, name)
 		}
 		lags = lags || set.revisions[name].Cost != 0
-		working = working || set.revisions[name].Working
+		working = working || set.revisions[name].Working || isNew
 	}
 	if len(next.affected) > 0 {
-		t.queued = append(t.queued, next)
+		t.enqueue(next)
 	}
 	omitted := !slices.ContainsFunc(c.orderedReaders(t), func(name ident.Name) bool { return !c.state.Loading[name] })
 	switch {
 	case working:
 		return len(t.queued) <= MaxQueuedTargets
+	case t.hasWaitingMembers():
 	case !lags || omitted || len(t.queued) == 0:
 		return false
 	}

@@ -30,6 +30,12 @@ type target struct {
 	// ordered means that the members take each commit separately. queued has those after id.
 	ordered bool
 	queued  []queuedTarget
+	// firstIDs has the members that were added to an ordered target, with their first ID. They wait for the
+	// others to get there, and waitCause is the reason of their lag meanwhile.
+	firstIDs  map[ident.Name]TargetID
+	waitCause Delay
+	// inputTargets has State.InputTargets for the members that read those.
+	inputTargets map[ident.Name]map[int]TargetID
 }
 
 func (t *target) sharesReader(other *target) bool {

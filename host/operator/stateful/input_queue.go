@@ -3,6 +3,7 @@
 package stateful
 
 import (
+	"cmp"
 	"encoding/binary"
 	"slices"
 
@@ -42,6 +43,10 @@ type inputQueue struct {
 	// With defersSome, the target applies only to deferredInputs.
 	defersSome     bool
 	deferredInputs []int
+	// inputTargets is the operator's entry in epoch.State.InputTargets.
+	inputTargets map[int]epoch.TargetID
+	// restored counts the entries with which the unit has started, until it learns whether it has a target.
+	restored int64
 
 	// branches lists some that may have entries. It is filled again when it is empty.
 	branches []keyed.Branch
@@ -73,18 +78,32 @@ func (q *inputQueue) setTargets(first, newest epoch.TargetID) {
 	}
 }
 
-// countDeferred records a change in the number of entries of the newest target.
-func (q *inputQueue) countDeferred(change int64) {
-	if len(q.byTarget) == 0 || q.byTarget[len(q.byTarget)-1].target != q.newest {
-		q.byTarget = append(q.byTarget, deferredRows{target: q.newest, since: osclock.Mono()})
+// countDeferred records a change in the number of entries that follow a target.
+func (q *inputQueue) countDeferred(after epoch.TargetID, change int64) {
+	i, found := slices.BinarySearchFunc(q.byTarget, after, func(rows deferredRows, id epoch.TargetID) int {
+		return cmp.Compare(rows.target, id)
+	})
+	if !found {
+		q.byTarget = slices.Insert(q.byTarget, i, deferredRows{target: after, since: osclock.Mono()})
 	}
-	q.byTarget[len(q.byTarget)-1].entries += change
+	q.byTarget[i].entries += change
 	q.deferred += change
 }
 
 // defers reports whether the new rows of an input belong to a later epoch than the target.
 func (q *inputQueue) defers(input int) bool {
+	if id, ok := q.inputTargets[input]; ok {
+		return q.target < id
+	}
 	return q.target != 0 && (!q.defersSome || slices.Contains(q.deferredInputs, input))
+}
+
+// defersAfter returns the ID under which those rows are stored. They become due with any greater target.
+func (q *inputQueue) defersAfter(input int) epoch.TargetID {
+	if id, ok := q.inputTargets[input]; ok {
+		return id - 1
+	}
+	return q.newest
 }
 
 // mergeFormerTargets moves the entries of earlier targets to their ordinary keys, so that retractions
@@ -124,9 +143,9 @@ func (q *inputQueue) add(s *Step, plan *model.Node, in *Input, takenBefore bool)
 	input := &plan.Inputs[in.Index]
 	prefix := []byte{byte(input.Side)}
 	if q.defers(in.Index) && !takenBefore {
-		prefix = deferredPrefix(byte(input.Side), q.newest)
-		before := s.tables.Count(tableQueued)
-		defer func() { q.countDeferred(s.tables.Count(tableQueued) - before) }()
+		after, before := q.defersAfter(in.Index), s.tables.Count(tableQueued)
+		prefix = deferredPrefix(byte(input.Side), after)
+		defer func() { q.countDeferred(after, s.tables.Count(tableQueued)-before) }()
 	}
 	schema := model.RowSchema{Weight: model.NoField}
 	if at, weighted := input.Relay.Schema.Index(model.WeightField); weighted {

@@ -33,7 +33,7 @@ type targetLag struct {
 	finished, reached bool
 	// excessWork is the work since the target was set, less LagLimits.PerRow for each row taken.
 	excessWork int64
-	// ordered means that the unit is in epoch.State.NewestTargets, and overdue that it has exceeded MaxOrderedLag.
+	// ordered means that the unit is in epoch.State.NewestTargets, and overdue that it cannot keep to that.
 	ordered, overdue bool
 	// cheapUntil is the end of cheapTargetTime.
 	cheapUntil vtime.Mono
@@ -41,11 +41,14 @@ type targetLag struct {
 
 // followTarget adopts the target in u.epoch. The rows that an earlier one has deferred become due.
 func (u *unit) followTarget() {
+	if u.epoch != nil && u.epoch.Phase == epoch.Unknown { // the next coordinator may continue the target
+		return
+	}
 	g, q, name := &u.lag, &u.queue, u.op.built.Ref.Name
 	var id, newest epoch.TargetID
-	g.target.offered = false
+	g.target.offered, q.inputTargets = false, nil
 	if u.epoch != nil {
-		newest = u.epoch.NewestTargets[name]
+		newest, q.inputTargets = u.epoch.NewestTargets[name], u.epoch.InputTargets[name]
 		if newest != 0 || !u.op.config.Spec.Buffers {
 			id, g.target.offered = u.epoch.Targets[name]
 		}
@@ -67,9 +70,15 @@ func (u *unit) followTarget() {
 	}
 	q.setTargets(id, cmp.Or(newest, id))
 
-	// The coordinator abandons the target in the next epoch.
+	// A restarted unit does not know how many of its entries each target has, so it defers them all. In that
+	// case, and if a commit has waited too long, the coordinator abandons the target in the next epoch.
+	uncounted := q.restored > 0 && id != 0
+	if uncounted {
+		q.countDeferred(id, q.restored)
+	}
+	q.restored = 0
 	overdue := g.target.ordered && len(q.byTarget) > 0 && u.lane.Now().Sub(q.byTarget[0].since) > MaxOrderedLag
-	if overdue {
+	if overdue || uncounted {
 		g.target.overdue, u.group.changed = true, true
 	}
 }

@@ -157,6 +157,7 @@ func (u *unit) start(l *lanes.Lane, r *restored) {
 	u.tables, u.meta, u.applied = r.tables, r.meta, r.applied
 	u.step.Number, u.watermark = u.op.random(), r.meta.watermark
 	u.stored, u.gathering.changed = r.meta, true
+	u.queue.restored = r.state.Count(tableQueued)
 	_, u.step.Again = r.state.NextTimer(keyed.DomainTime) // the machine may have deferred work
 	u.retarget(r.parcels, u.op.built)
 	u.retarget(r.returned, u.op.built)

@@ -67,7 +67,7 @@ func TestReadersOfMergedCommits(t *testing.T) {
 	nodes.Equal(t, marked("direct"), false)
 }
 
-// A restart or a change of definitions merges the commits that were queued, although no other follows.
+// A restart, or a new reader of the view, merges the commits that were queued, although no other follows.
 func TestQueuedCommitsMergeInAChange(t *testing.T) {
 	t.Parallel()
 	f := start(t)
@@ -89,7 +89,7 @@ func TestQueuedCommitsMergeInAChange(t *testing.T) {
 	f.Script(
 		"INSERT INTO ids SELECT i FROM range(1, 60000) r(i)",
 		"DELETE FROM ids WHERE id > 1",
-		"CREATE VIEW total AS SELECT count(*) AS n FROM ids",
+		"CREATE VIEW total AS SELECT count(*) AS n FROM pairs, audit",
 	)
 	nodes.Equal(t, f.view("pairs"), "n=4")
 	subscriber.ExpectError("FETCH 2 c", "53200")
@@ -121,15 +121,49 @@ func TestSubscriberOfALaggingViewGetsEachCommit(t *testing.T) {
 		}
 		f.Do("DELETE FROM ids WHERE id = -4")
 		nodes.Equal(t, f.view("v"), "n=3")
-
-		var seen []string
-		for len(seen) < 5 {
-			row := strings.Split(subscriber.Run("FETCH 1 c"), "|")
-			if op := row[1]; op == "insert" || op == "update" {
-				seen = append(seen, row[2])
-			}
-		}
-		nodes.Equal(t, strings.Join(seen, " "), "1 2 3 4 3")
+		nodes.Equal(t, fetchValues(subscriber, 5), "1 2 3 4 3")
 		f.Do("DROP TABLE ids CASCADE")
 	}
+}
+
+// A slow function makes v lag. Meanwhile other views come and go, and a ranking that v reads begins to lag too.
+func TestSubscriberGetsEachCommitWhileMoreFallsBehind(t *testing.T) {
+	t.Parallel()
+	const slow = "sum((levenshtein(repeat(s.id::TEXT, 600), repeat('x', 1000)) < 0)::INT)"
+	f := start(t)
+	for _, query := range []string{
+		"SELECT r.n + s.n AS n FROM ranked r, (SELECT " + slow + " AS n FROM slow s) s WHERE r.id = 0",
+		"SELECT max(r.n) + " + slow + " AS n FROM ranked r JOIN slow s ON r.id = s.id",
+	} {
+		f.Script("CREATE TABLE ids (id BIGINT PRIMARY KEY)", "INSERT INTO ids SELECT i FROM range(12000) r(i)",
+			"CREATE TABLE slow (id BIGINT PRIMARY KEY)", "INSERT INTO slow VALUES (0)",
+			"CREATE VIEW ranked AS SELECT id, rank() OVER (ORDER BY id) - 1 - id AS n FROM ids",
+			"CREATE VIEW v AS "+query)
+		subscriber := pgclient.Connect(t, pgclient.URL(f.Node, "d"))
+		subscriber.Run("BEGIN; DECLARE c CURSOR FOR SUBSCRIBE v; FETCH 1 c")
+		f.Script(
+			"INSERT INTO slow SELECT i FROM range(1, 100) r(i)",
+			"INSERT INTO ids VALUES (-1)",
+			"INSERT INTO ids VALUES (-2)",
+			"CREATE VIEW total AS SELECT count(*) AS n FROM ids",
+			"INSERT INTO ids VALUES (-3)",
+			"DROP VIEW total",
+			"DELETE FROM ids WHERE id = -3",
+		)
+		nodes.Equal(t, f.view("v"), "n=2")
+		nodes.Equal(t, fetchValues(subscriber, 4), "1 2 3 2")
+		f.Script("DROP TABLE ids CASCADE", "DROP TABLE slow")
+	}
+}
+
+// fetchValues returns the next new values of the cursor c, which subscribes to a view with one column.
+func fetchValues(subscriber *pgclient.Conn, count int) string {
+	var values []string
+	for len(values) < count {
+		row := strings.Split(subscriber.Run("FETCH 1 c"), "|")
+		if op := row[1]; op == "insert" || op == "update" {
+			values = append(values, row[2])
+		}
+	}
+	return strings.Join(values, " ")
 }

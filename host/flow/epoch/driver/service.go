@@ -35,6 +35,8 @@ type Service struct {
 	groups  map[epoch.GroupID]*coordinated
 	byTable map[ident.Name]*coordinated
 	records map[string]epoch.Record
+	// previousWriters is the retired coordinator of the group with the write log, until its successor starts.
+	previousWriters *coordinated
 	// inRegion is from the last Configure.
 	inRegion []epoch.GroupID
 	// uncertain counts the writes in flight that belong to no running coordinator.
@@ -145,6 +147,9 @@ func (s *Service) retireLocked(g *coordinated) {
 	if g.writing {
 		s.uncertain++
 	}
+	if g.group.WriteLog != "" {
+		s.previousWriters = g
+	}
 	delete(s.groups, g.group.ID)
 	for name := range g.group.Operators {
 		delete(s.byTable, name)
@@ -178,7 +183,12 @@ func (s *Service) startLocked() {
 			delete(dropped, g.CommonRecord())
 			continue
 		}
-		g := &coordinated{Coordinator: epoch.NewCoordinator(group, records, rand.Uint64()>>1), group: group}
+		g := &coordinated{group: group}
+		if group.WriteLog != "" && s.previousWriters != nil {
+			g.Coordinator = s.previousWriters.Successor(group, records)
+		} else {
+			g.Coordinator = epoch.NewCoordinator(group, records, rand.Uint64()>>1)
+		}
 		s.groups[id] = g
 		for name := range records {
 			s.byTable[name] = g
@@ -191,7 +201,7 @@ func (s *Service) startLocked() {
 		}
 		s.stepLocked(g)
 	}
-	s.wanted = nil
+	s.wanted, s.previousWriters = nil, nil
 	s.notifyLocked()
 
 	for table := range dropped {
@@ -249,6 +259,7 @@ func (s *Service) storedLocked(g *coordinated, records map[string]epoch.Record) 
 	maps.Copy(s.records, records)
 	g.writing = false
 	if g.retired {
+		g.Stored(osclock.Mono()) // for its successor
 		s.confirmLocked()
 		return
 	}

@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package epoch
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/nervix-go/nervix/host/kernel/ident"
+)
+
+// Successor returns the coordinator that replaces c after a change of its group. It continues the ordered targets
+// that the change has not touched, so their readers still get each commit. c must have no write in flight, and
+// must not be used afterwards.
+func (c *Coordinator) Successor(g *Group, records map[ident.Name]Record) *Coordinator {
+	next := NewCoordinator(g, records, c.state.Round+1) // the IDs of targets are rounds, and must ascend
+	counts := c.targets.commits.byOperator
+	if counts == nil { // c has had no epoch
+		counts = c.targets.commits.inherited
+	}
+	next.targets.commits.inherited = make(map[ident.Name]CommitCount)
+	for _, t := range c.targets.active {
+		if !t.ordered || !next.adoptTarget(t, c) {
+			continue
+		}
+		next.targets.active = append(next.targets.active, t)
+		for name := range t.members {
+			next.targets.commits.inherited[name] = counts[name]
+		}
+	}
+	return next
+}
+
+// adoptTarget removes the dropped operators from a target of the previous coordinator. It reports false if a
+// member has other inputs now, or a new reader. That could not follow, and might never get an epoch.
+func (c *Coordinator) adoptTarget(t *target, previous *Coordinator) bool {
+	isDropped := func(name ident.Name) bool {
+		_, exists := c.group.Operators[name]
+		return !exists
+	}
+	maps.DeleteFunc(t.members, func(name ident.Name, _ bool) bool { return isDropped(name) })
+	maps.DeleteFunc(t.firstIDs, func(name ident.Name, _ TargetID) bool { return isDropped(name) })
+	t.revisers = slices.DeleteFunc(t.revisers, isDropped)
+
+	readers := make(map[ident.Name]bool)
+	for name := range t.members {
+		sameProducers := slices.Equal(union(c.producersOf(name), nil), union(previous.producersOf(name), nil))
+		if !sameProducers || c.group.Operators[name].Table != previous.group.Operators[name].Table {
+			return false
+		}
+		c.addDownstream(readers, name)
+	}
+	for name := range readers {
+		if !t.readers[name] {
+			return false
+		}
+	}
+	return len(t.members) > 0
+}
