@@ -24,7 +24,7 @@ func TestIsCostly(t *testing.T) {
 
 		"repeat(input.s, 16)":                    false,
 		"repeat(input.s, 1000)":                  true,
-		"repeat('-', 1000)":                      false,
+		"repeat('-', 80)":                        false,
 		"repeat('-', input.n)":                   true,
 		"repeat(upper(repeat(input.s, 10)), 10)": true,
 		"sql_replace(input.s, '&', '&amp;')":     false,

@@ -132,6 +132,9 @@ func decodeStore(snapshot []byte) *store {
 	if gob.NewDecoder(bytes.NewReader(snapshot[:end])).Decode(s) != nil {
 		return newStore()
 	}
+	for _, r := range s.Rings {
+		r.migrate()
+	}
 	return s
 }
 

@@ -79,17 +79,10 @@ type seriesKey struct {
 	Metric  Metric
 }
 
-// A ring holds one series. The value of a slot is at the index slot % slotCount.
-type ring struct {
-	Values [slotCount]float32
-	// LastSlot is that of the newest value other than zero.
-	LastSlot int64
-}
-
 // store is the recorded history. It reads no clock and is not safe for concurrent use. Its fields are
 // exported for encoding/gob.
 type store struct {
-	// Slots has the slot that each index of the rings holds. Any other slot was not recorded.
+	// Slots has each recorded slot at the index slot % slotCount.
 	Slots [slotCount]int64
 	// Rings omits the series that are all zero.
 	Rings  map[seriesKey]*ring
@@ -110,11 +103,12 @@ func (s *store) newestSlot() int64 { return slices.Max(s.Slots[:]) }
 // record stores the values of one moment. All other series are zero at that moment.
 func (s *store) record(now time.Time, values map[seriesKey]float64) {
 	slot := slotOf(now)
-	index := slot % slotCount
-	s.Slots[index] = slot
+	s.Slots[slot%slotCount] = slot
 	maps.DeleteFunc(s.Rings, func(_ seriesKey, r *ring) bool { return r.LastSlot <= slot-slotCount })
 	for _, r := range s.Rings {
-		r.Values[index] = 0
+		if r.at(slot) != 0 { // the clock has gone back
+			r.set(slot, 0)
+		}
 	}
 	for key, value := range values {
 		if value == 0 {
@@ -125,7 +119,7 @@ func (s *store) record(now time.Time, values map[seriesKey]float64) {
 			r = new(ring)
 			s.Rings[key] = r
 		}
-		r.Values[index], r.LastSlot = float32(value), slot
+		r.set(slot, float32(value))
 	}
 }
 
@@ -157,13 +151,6 @@ func (s *store) series(subject Subject, last, width int64) Series {
 		all[metric] = means
 	}
 	return all
-}
-
-func (r *ring) at(slot int64) float32 {
-	if r == nil {
-		return 0
-	}
-	return r.Values[slot%slotCount]
 }
 
 // addEvents appends the events of one moment. Equal ones among them, as those of the subtasks of an
