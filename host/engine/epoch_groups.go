@@ -31,6 +31,8 @@ type grouping struct {
 	writeLog *model.Node
 	// descriptions caches describeOperator.
 	descriptions map[*model.Node]*operatorDescription
+	// redescribed has the operators whose description differs from that of the previous grouping.
+	redescribed map[*model.Node]bool
 }
 
 // newGrouping walks upstream from each operator that merges changes, through the operators that SQL has
@@ -40,6 +42,7 @@ func newGrouping(t *topology) *grouping {
 	g := &grouping{
 		topology: t, parent: make(map[*model.Node]*model.Node, len(t.whole.Plans)), aligned: make(map[*model.Node]bool),
 		writeLog: t.whole.ByRef[writeLogKey.In(t.domain.Name)], descriptions: make(map[*model.Node]*operatorDescription),
+		redescribed: make(map[*model.Node]bool),
 	}
 	readerOfTable := make(map[ident.Name]*model.Node)
 	tableOf := make(map[ident.Name]ident.Name)

@@ -58,7 +58,7 @@ func (g *grouping) describeOperator(plan *model.Node, at groupPosition) *operato
 	d = &operatorDescription{position: at, joins: joinsGroup(plan), layout: layout}
 	d.Gates, d.Mixed = gates, mixed
 	d.hashed = fmt.Appendln(nil, plan.Ref, plan.Fingerprint, g.domain.Definitions.At(keyOf(plan.Ref)).Created)
-	g.descriptions[plan] = d
+	g.descriptions[plan], g.redescribed[plan] = d, true
 	if !d.joins {
 		return d
 	}

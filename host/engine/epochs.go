@@ -79,6 +79,9 @@ func (x *execution) configureEpochs(t *topology) error {
 		}
 		if inGroup && grouping.descriptions[plan].joins {
 			ports = append(ports, c.epochs)
+			if !grouping.redescribed[plan] {
+				c.epochs.MarkUnchanged()
+			}
 		}
 		for i, in := range c.inputs {
 			outside := !inGroup && grouping.awaited(c.plan.Inputs[i].Relay.Ref.Name)

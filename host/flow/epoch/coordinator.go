@@ -70,8 +70,8 @@ type Actions struct {
 	Wait time.Duration
 }
 
-// NewCoordinator returns a coordinator that continues from durable records. Its rounds follow round, and
-// must differ from those of its predecessors.
+// NewCoordinator returns a coordinator that continues from durable records, which must be resolved. Its rounds
+// follow round, and must differ from those of its predecessors.
 func NewCoordinator(g *Group, records map[ident.Name]Record, round uint64) *Coordinator {
 	c := &Coordinator{
 		group: g, levels: make(map[int][]ident.Shard), summaries: make(map[ident.Shard]Summary),
@@ -86,7 +86,7 @@ func NewCoordinator(g *Group, records map[ident.Name]Record, round uint64) *Coor
 	for name, op := range g.Operators {
 		c.shards = union(c.shards, op.Shards)
 		c.levels[op.Level] = union(c.levels[op.Level], op.Shards)
-		if op.Table != "" {
+		if op.Table != "" && records[name].Follows == "" {
 			c.records.own[name] = records[name]
 			c.state.Epoch = max(c.state.Epoch, records[name].Published+1)
 		}

@@ -48,7 +48,7 @@ func (s *recordSet) stored() {
 	s.writing, s.changed = false, nil
 }
 
-// CommonRecord returns the name of the record that the tables share. No other coordinator changes it.
+// CommonRecord returns the name of the record that the tables share. Only a Successor may take it over.
 func (c *Coordinator) CommonRecord() string { return c.records.commonName }
 
 // SetPins replaces the epochs at which statements read the tables, and takes ownership of them. A new one

@@ -12,8 +12,20 @@ import (
 // Successor returns the coordinator that replaces c after a change of its group. It continues the ordered targets
 // that the change has not touched, so their readers still get each commit. c must have no write in flight, and
 // must not be used afterwards.
+//
+// The records may follow c.CommonRecord, provided that no table outside g does. The successor then takes it over,
+// and need not write the record of each table again.
 func (c *Coordinator) Successor(g *Group, records map[ident.Name]Record) *Coordinator {
 	next := NewCoordinator(g, records, c.state.Round+1) // the IDs of targets are rounds, and must ascend
+	for _, r := range records {
+		if r.Follows != "" {
+			next.records.commonName, next.records.common = c.records.commonName, c.records.common
+			next.state.Epoch = max(next.state.Epoch, c.records.common.Published+1)
+			next.updateViews()
+			break
+		}
+	}
+
 	counts := c.targets.commits.byOperator
 	if counts == nil { // c has had no epoch
 		counts = c.targets.commits.inherited

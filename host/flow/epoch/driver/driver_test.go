@@ -115,6 +115,36 @@ func TestGroupsMergeDuringAWrite(t *testing.T) {
 	})
 }
 
+// A table that has left the group still follows the common record until its own first epoch.
+func TestSuccessorKeepsTheCommonRecordUnlessItsGroupSplits(t *testing.T) {
+	writers := func(id epoch.GroupID, tables ...ident.Name) *epoch.Group {
+		g := groupOf(id, tables...)
+		g.WriteLog, g.SharesRecord = "log", true
+		return g
+	}
+	inWorld(t, map[string]epoch.Record{}, func(w *world) {
+		stored := func(table string) (r epoch.Record, follows string) {
+			w.service.locked(func() {
+				r, follows = epoch.Resolve(w.service.records, table), w.service.records[table].Follows
+			})
+			return r, follows
+		}
+		w.configure(writers(1, "a", "b"))
+		_, common := stored("a")
+		w.configure(writers(2, "a", "b"))
+		if r, follows := stored("a"); common == "" || follows != common || r.Published != 2 {
+			t.Fatalf("a follows %q at epoch %d, want %q at 2", follows, r.Published, common)
+		}
+
+		w.tables["b"].busy.Store(true)
+		w.configure(writers(3, "a"), groupOf(4, "b"))
+		a, _ := stored("a")
+		if b, _ := stored("b"); a.Published != 3 || b.Published != 2 {
+			t.Errorf("the epochs are %d and %d, want 3 and 2", a.Published, b.Published)
+		}
+	})
+}
+
 func TestShardSkipsARevision(t *testing.T) {
 	inWorld(t, map[string]epoch.Record{}, func(w *world) {
 		w.configure(groupOf(1, "a"), groupOf(2, "b"))

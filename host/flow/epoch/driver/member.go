@@ -100,11 +100,20 @@ func (m *member) endIdle(state *epoch.State) {
 
 // noteReport must follow each change of a member's report.
 func (g *localGroup) noteReport(m *member) {
-	g.newest = max(g.newest, m.report.Newest, m.report.Passed+1)
+	g.noteNewest(m)
 	if !m.listed {
 		m.listed = true
 		g.active = append(g.active, m)
 	}
+}
+
+func (g *localGroup) noteNewest(m *member) {
+	g.newest = max(g.newest, m.report.Newest, m.report.Passed+1)
+}
+
+// needsListing reports whether the member must be in localGroup.active.
+func (m *member) needsListing() bool {
+	return !m.report.Idle || m.report.Split > 0 || m.report.Ordered
 }
 
 // mustWake reports whether the change from old to state concerns the member.

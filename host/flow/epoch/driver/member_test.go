@@ -161,9 +161,13 @@ func TestIdleMemberIsSkipped(t *testing.T) {
 	}
 	level = 1
 
-	// A changed group waits for all members.
+	// A changed group waits for all members, except those that the change has not touched.
 	unit.Report(epoch.Report{Round: round, Done: true, Idle: true})
+	port.MarkUnchanged()
 	group = groupOf(2, "table")
+	shard.Configure([]*epoch.Group{group}, []*Port{port})
+	expect(epoch.Drain, 4, true, false)
+	group = groupOf(3, "table")
 	shard.Configure([]*epoch.Group{group}, []*Port{port})
 	expect(epoch.Drain, 4, false, true)
 }

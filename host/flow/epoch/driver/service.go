@@ -171,27 +171,21 @@ func (s *Service) startLocked() {
 	}
 	dropped := maps.Clone(s.records)
 	for id, group := range s.wanted {
-		records := make(map[ident.Name]epoch.Record)
+		running := s.groups[id] != nil
+		if !running {
+			s.groups[id] = &coordinated{Coordinator: s.newCoordinatorLocked(group), group: group}
+		}
+		g := s.groups[id]
+		delete(dropped, g.CommonRecord())
 		for name, op := range group.Operators {
 			if op.Table != "" {
-				records[name] = epoch.Resolve(s.records, op.Table)
+				s.byTable[name] = g
 				delete(dropped, op.Table)
 				delete(dropped, s.records[op.Table].Follows)
 			}
 		}
-		if g := s.groups[id]; g != nil {
-			delete(dropped, g.CommonRecord())
+		if running {
 			continue
-		}
-		g := &coordinated{group: group}
-		if group.WriteLog != "" && s.previousWriters != nil {
-			g.Coordinator = s.previousWriters.Successor(group, records)
-		} else {
-			g.Coordinator = epoch.NewCoordinator(group, records, rand.Uint64()>>1)
-		}
-		s.groups[id] = g
-		for name := range records {
-			s.byTable[name] = g
 		}
 		s.updatePinsLocked(g)
 		for shard, session := range s.sessions {
@@ -211,6 +205,43 @@ func (s *Service) startLocked() {
 	if len(dropped) > 0 {
 		s.store(dropped, func() {})
 	}
+}
+
+// newCoordinatorLocked returns the coordinator for one of the wanted groups.
+func (s *Service) newCoordinatorLocked(group *epoch.Group) *epoch.Coordinator {
+	previous := s.previousWriters
+	succeeds := group.WriteLog != "" && previous != nil
+	keepsCommon := succeeds && group.SharesRecord && !s.followedOutsideLocked(previous.CommonRecord(), group)
+	records := make(map[ident.Name]epoch.Record)
+	for name, op := range group.Operators {
+		if op.Table == "" {
+			continue
+		}
+		r := s.records[op.Table]
+		if !keepsCommon || r.Follows != previous.CommonRecord() {
+			r = epoch.Resolve(s.records, op.Table)
+		}
+		records[name] = r
+	}
+	if succeeds {
+		return previous.Successor(group, records)
+	}
+	return epoch.NewCoordinator(group, records, rand.Uint64()>>1)
+}
+
+// followedOutsideLocked reports whether a table of another wanted group follows a common record.
+func (s *Service) followedOutsideLocked(common string, group *epoch.Group) bool {
+	for _, other := range s.wanted {
+		if other == group {
+			continue
+		}
+		for _, op := range other.Operators {
+			if op.Table != "" && s.records[op.Table].Follows == common {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // stepLocked advances a coordinator and performs its actions.

@@ -95,6 +95,9 @@ type Port struct {
 	// operator is never nil. It is zero outside a group.
 	operator atomic.Pointer[epoch.Operator]
 
+	// unchanged is set by MarkUnchanged, until the next Configure.
+	unchanged atomic.Bool
+
 	group   *localGroup // nil outside a group
 	members []*member
 }
@@ -121,6 +124,10 @@ func (p *Port) State() *epoch.State {
 	}
 	return cmp.Or(v.group.state.Load(), v.initial).ForGate(p.name)
 }
+
+// MarkUnchanged declares that the change before the next Configure has touched neither the operator nor anything
+// downstream. Its idle members then stay idle, even if their group is replaced.
+func (p *Port) MarkUnchanged() { p.unchanged.Store(true) }
 
 // Role implements epoch.Port.
 func (p *Port) Role() epoch.Role { return p.operator.Load().Role }
@@ -160,7 +167,7 @@ func (p *Port) Time(now int64) int64 {
 // and ports as before. The members of the others wait for their coordinator. observed lists the
 // groups whose Observers include the shard.
 func (s *Shard) Configure(groups []*epoch.Group, ports []*Port, observed ...*epoch.Group) {
-	groupOf := make(map[ident.Name]*epoch.Group)
+	groupOf := make(map[ident.Name]*epoch.Group, len(ports))
 	for _, g := range groups {
 		for name := range g.Operators {
 			groupOf[name] = g
@@ -179,7 +186,7 @@ func (s *Shard) Configure(groups []*epoch.Group, ports []*Port, observed ...*epo
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	previous, previousOf := s.groups, s.byOperator
-	s.groups, s.byOperator = make(map[epoch.GroupID]*localGroup), make(map[ident.Name]*localGroup)
+	s.groups, s.byOperator = make(map[epoch.GroupID]*localGroup), make(map[ident.Name]*localGroup, len(groupOf))
 	for group, ports := range portsOf {
 		g := previous[group.ID]
 		if g == nil || !slices.Equal(g.ports, ports) {
@@ -192,6 +199,9 @@ func (s *Shard) Configure(groups []*epoch.Group, ports []*Port, observed ...*epo
 		s.groups[g.ID] = g
 		for name := range g.Operators {
 			s.byOperator[name] = g
+		}
+		for _, p := range ports {
+			p.unchanged.Store(false)
 		}
 	}
 	for id, g := range previous {
@@ -215,25 +225,35 @@ func (s *Shard) newGroupLocked(group *epoch.Group, ports []*Port) *localGroup {
 	g := &localGroup{
 		Group: group, shard: s, incarnation: s.incarnations, ports: ports, time: math.MinInt64,
 		update:   epoch.Update{State: &epoch.State{Views: make(map[ident.Name]epoch.View)}, Active: true},
-		updateAt: osclock.Mono(), tables: make(map[ident.Name]bool),
+		updateAt: osclock.Mono(), tables: make(map[ident.Name]bool, len(ports)),
 	}
+	views := make(map[*epoch.State]*groupView) // by the last state, which most ports share
 	for _, p := range ports {
-		op, initial := group.Operators[p.name], new(epoch.State)
-		g.tables[p.name] = op.Table != ""
-		if old := p.State(); old != nil { // running statements keep reading
-			initial.Epoch, initial.Views, initial.Common = old.Epoch, old.Views, old.Common
+		op, old := group.Operators[p.name], p.State()
+		view := views[old]
+		if view == nil {
+			view = &groupView{g, new(epoch.State)}
+			if old != nil { // running statements keep reading
+				view.initial.Epoch, view.initial.Views, view.initial.Common = old.Epoch, old.Views, old.Common
+			}
+			views[old] = view
 		}
+		g.tables[p.name] = op.Table != ""
 		if op.Table != "" {
-			g.update.State.Views[p.name] = initial.View(p.name)
+			g.update.State.Views[p.name] = view.initial.View(p.name)
 		}
 		for _, m := range p.members {
-			m.endIdle(initial)
 			m.listed = false
+			if p.unchanged.Load() && p.group != nil && !m.needsListing() {
+				g.noteNewest(m)
+				continue
+			}
+			m.endIdle(view.initial)
 			g.noteReport(m)
 		}
 		p.group = g
 		p.operator.Store(&op)
-		p.view.Store(&groupView{g, initial})
+		p.view.Store(view)
 	}
 	s.sendLocked(g)
 	return g
@@ -326,7 +346,7 @@ func (s *Shard) receive(u epoch.Update) {
 	}
 	g.unfinished = 0
 	g.active = slices.DeleteFunc(g.active, func(m *member) bool {
-		m.listed = !m.report.Idle || m.report.Split > 0 || m.report.Ordered
+		m.listed = m.needsListing()
 		return !m.listed
 	})
 	for _, m := range g.active {
