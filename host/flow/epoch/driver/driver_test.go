@@ -74,6 +74,13 @@ func groupOf(id epoch.GroupID, tables ...ident.Name) *epoch.Group {
 	return g
 }
 
+// writers is groupOf with a write log and a common record.
+func writers(id epoch.GroupID, tables ...ident.Name) *epoch.Group {
+	g := groupOf(id, tables...)
+	g.WriteLog, g.SharesRecord = "log", true
+	return g
+}
+
 func (w *world) configure(groups ...*epoch.Group) {
 	w.service.Configure(groups)
 	w.shard.Configure(groups, []*Port{w.tables["a"].Port, w.tables["b"].Port})
@@ -117,11 +124,6 @@ func TestGroupsMergeDuringAWrite(t *testing.T) {
 
 // A table that has left the group still follows the common record until its own first epoch.
 func TestSuccessorKeepsTheCommonRecordUnlessItsGroupSplits(t *testing.T) {
-	writers := func(id epoch.GroupID, tables ...ident.Name) *epoch.Group {
-		g := groupOf(id, tables...)
-		g.WriteLog, g.SharesRecord = "log", true
-		return g
-	}
 	inWorld(t, map[string]epoch.Record{}, func(w *world) {
 		stored := func(table string) (r epoch.Record, follows string) {
 			w.service.locked(func() {
@@ -142,6 +144,30 @@ func TestSuccessorKeepsTheCommonRecordUnlessItsGroupSplits(t *testing.T) {
 		if b, _ := stored("b"); a.Published != 3 || b.Published != 2 {
 			t.Errorf("the epochs are %d and %d, want 3 and 2", a.Published, b.Published)
 		}
+	})
+}
+
+func TestSuccessorFollowsTheWriteInFlight(t *testing.T) {
+	inWorld(t, map[string]epoch.Record{}, func(w *world) {
+		w.configure(writers(1, "a", "b"))
+		w.change("a", writeTime/2)
+		w.configure(writers(2, "a", "b"))
+		w.wantPin(1, epoch.Snapshot{"a": 3, "b": 3})
+	})
+}
+
+func TestUnchangedMemberStaysIdleForOneChange(t *testing.T) {
+	inWorld(t, map[string]epoch.Record{}, func(w *world) {
+		w.configure(groupOf(1, "a", "b"))
+		a := w.tables["a"]
+		a.member.Report(epoch.Report{Round: a.State().Round, Idle: true})
+		a.busy.Store(true) // it holds up the epoch if it is woken
+
+		a.MarkUnchanged()
+		w.configure(groupOf(2, "a", "b"))
+		w.wantPin(1, epoch.Snapshot{"a": 2, "b": 2})
+		w.configure(groupOf(3, "a", "b"))
+		w.wantPin(2, epoch.Snapshot{"a": 2, "b": 2})
 	})
 }
 
