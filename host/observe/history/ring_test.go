@@ -10,6 +10,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"testing"
+	"time"
 )
 
 func TestRingHasTheValuesOfTheLastHour(t *testing.T) {
@@ -46,5 +47,14 @@ func TestReleasedRingsAreRead(t *testing.T) {
 	r := decodeStore(binary.LittleEndian.AppendUint32(file.Bytes(), crc32.ChecksumIEEE(file.Bytes()))).Rings[key]
 	if r.at(last) != 7 || r.at(last-2) != 5 || len(r.Recent) != 3 {
 		t.Errorf("the ring is %+v", r)
+	}
+}
+
+func TestSlotThatIsRecordedAgainLosesItsOldValues(t *testing.T) {
+	s, now, key := newStore(), time.Unix(1e9, 0), seriesKey{Subject{Domain: "d"}, RowsIn}
+	s.record(now, map[seriesKey]float64{key: 7})
+	s.record(now, nil)
+	if got := s.Rings[key].at(slotOf(now)); got != 0 {
+		t.Errorf("the slot has %v, want 0", got)
 	}
 }
