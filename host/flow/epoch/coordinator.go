@@ -294,7 +294,7 @@ func (c *Coordinator) stepOpen(now vtime.Mono) (wait time.Duration) {
 		all.Rows += s.Rows
 		all.Marked += s.Marked
 	}
-	if c.stallsChanged() {
+	if c.stallsChanged() || c.targets.needsEpoch {
 		c.setPending(now)
 	}
 	if all.Rows != c.rows {

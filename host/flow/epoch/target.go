@@ -64,6 +64,9 @@ type targetSet struct {
 	missed map[ident.Name]bool
 	// producers caches the results of producersOf.
 	producers map[ident.Name][]ident.Name
+	// needsEpoch means that a target has advanced or ended while some members waited. The shards ignore
+	// their reports, and the other members may have no rows, so none of them may ask for the next epoch.
+	needsEpoch bool
 	// aligned is the last argument of AlignTargets.
 	aligned []ident.Name
 	// commits relates the targets and lags to the commits of writers.
@@ -173,6 +176,7 @@ func (c *Coordinator) renewTargets() {
 	defer c.publishCounts()
 	set, previous := &c.targets, c.state.Targets
 	c.clearAnnouncements()
+	set.needsEpoch = false
 	if !c.HasTargets() && len(set.unbounded) == 0 {
 		set.active = nil
 		clear(set.missed)
@@ -237,7 +241,12 @@ func (c *Coordinator) endTargets() {
 		if t.ordered {
 			keeps = c.advanceOrdered
 		}
-		if keeps(t) {
+		waited, id := t.hasWaitingMembers(), t.id
+		continues := keeps(t)
+		if waited && (!continues || t.id != id) {
+			set.needsEpoch = true
+		}
+		if continues {
 			kept = append(kept, t)
 		} else if c.hasSlowMember(t) {
 			for _, name := range t.revisers {

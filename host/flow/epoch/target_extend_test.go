@@ -100,3 +100,20 @@ func TestSuccessorContinuesATargetWithoutItsDroppedMembers(t *testing.T) {
 	s.answer(Summary{})
 	wantEqual(t, map[ident.Name]TargetID{"rank": id, "sum": id, "totals": id}, s.state.Targets)
 }
+
+// No member may have rows for the next target, and the shards ignore the reports of waiting members.
+func TestExtendedTargetEndsWithoutFurtherCommits(t *testing.T) {
+	for _, subscribed := range [][]ident.Name{{"totals"}, nil} {
+		s := newLaggingChain(t)
+		s.publishChain(true, revising(LongRevision, true, "rank"), Summary{})
+		s.publishChain(false, Summary{}, Summary{})
+		for range 30 {
+			s.answer(Summary{Ordered: subscribed})
+			if s.last.Store != nil {
+				s.stored()
+			}
+		}
+		wantEqual(t, false, s.records.of("totals").Lagging)
+		wantEqual(t, false, s.Update(s.now).Active)
+	}
+}
