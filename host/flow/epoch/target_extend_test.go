@@ -117,3 +117,12 @@ func TestExtendedTargetEndsWithoutFurtherCommits(t *testing.T) {
 		wantEqual(t, false, s.Update(s.now).Active)
 	}
 }
+
+func TestRecreatedViewIsANewReaderOfATarget(t *testing.T) {
+	s := newChainScript(t)
+	s.publishChain(true, revising(LongRevision, true, "rank"), Summary{})
+	s.regroup(dropSecondSum)
+	s.regroup(func(map[ident.Name]Operator) {})
+	s.answer(Summary{})
+	wantEqual(t, nil, s.state.Targets)
+}
