@@ -70,8 +70,8 @@ type Actions struct {
 	Wait time.Duration
 }
 
-// NewCoordinator returns a coordinator that continues from durable records, which must be resolved. Its rounds
-// follow round, and must differ from those of its predecessors.
+// NewCoordinator returns a coordinator that continues from durable records. Only those of a Successor may
+// follow another. Its rounds follow round, and must differ from those of its predecessors.
 func NewCoordinator(g *Group, records map[ident.Name]Record, round uint64) *Coordinator {
 	c := &Coordinator{
 		group: g, levels: make(map[int][]ident.Shard), summaries: make(map[ident.Shard]Summary),

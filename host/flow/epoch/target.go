@@ -64,8 +64,8 @@ type targetSet struct {
 	missed map[ident.Name]bool
 	// producers caches the results of producersOf.
 	producers map[ident.Name][]ident.Name
-	// needsEpoch means that a target has advanced or ended while some members waited. The shards ignore
-	// their reports, and the other members may have no rows, so none of them may ask for the next epoch.
+	// needsEpoch means that a target has been extended, or has advanced or ended while some members waited.
+	// The shards ignore the reports of omitted members, so none of them can ask for the next epoch.
 	needsEpoch bool
 	// aligned is the last argument of AlignTargets.
 	aligned []ident.Name

@@ -48,7 +48,7 @@ func (c *Coordinator) extendOrderedTargets() {
 			}
 		}
 		if len(merged) > 1 {
-			set.active = append(others, mergeTargets(merged))
+			set.active, set.needsEpoch = append(others, mergeTargets(merged)), true
 		}
 	}
 }

@@ -113,20 +113,16 @@ func (c *Coordinator) resumeOrderedTargets() {
 
 // advanceOrdered follows the epoch that was just published. It reports false if the target ends.
 func (c *Coordinator) advanceOrdered(t *target) bool {
-	set := &c.targets
-	lacksInput := func(reviser ident.Name) bool { return c.isBehind(reviser) && !t.waits(reviser) }
-	if len(c.orderedReaders(t)) == 0 || slices.ContainsFunc(t.revisers, lacksInput) {
+	readers := c.orderedReaders(t)
+	if len(readers) == 0 || !c.hasWholeInput(t) {
 		return false
 	}
 
-	// The epoch can become a target only if all members have its whole input. If some have only just been added,
-	// it has omitted their readers, which therefore count as working.
-	next := queuedTarget{id: TargetID(c.state.Round)}
+	// Queue the epoch for the members that it concerns. Those that were only just added already have it as
+	// their target. The epoch has omitted their readers, which therefore count as working.
+	set, next := &c.targets, queuedTarget{id: TargetID(c.state.Round)}
 	var lags, working bool
 	for name := range t.members {
-		if set.unbounded[name] && !t.waits(name) || !c.otherInputsAreComplete(t, name) {
-			return false
-		}
 		isNew := t.firstIDs[name] == next.id
 		if set.commits.affected[name] && !isNew {
 			next.affected = append(next.affected, name)
@@ -137,15 +133,27 @@ func (c *Coordinator) advanceOrdered(t *target) bool {
 	if len(next.affected) > 0 {
 		t.enqueue(next)
 	}
-	omitted := !slices.ContainsFunc(c.orderedReaders(t), func(name ident.Name) bool { return !c.state.Loading[name] })
-	switch {
-	case working:
+	if working {
 		return len(t.queued) <= MaxQueuedTargets
-	case t.hasWaitingMembers():
-	case !lags || omitted || len(t.queued) == 0:
-		return false
 	}
-	t.id, t.queued = t.queued[0].id, t.queued[1:]
+
+	// The current target is done. The next one is needed unless all have caught up, or no reader can follow.
+	published := slices.ContainsFunc(readers, func(name ident.Name) bool { return !c.state.Loading[name] })
+	continues := t.hasWaitingMembers() || lags && published && len(t.queued) > 0
+	if continues {
+		t.id, t.queued = t.queued[0].id, t.queued[1:]
+	}
+	return continues
+}
+
+// hasWholeInput reports whether the members of a target have all their input of the last epoch, and can defer more.
+func (c *Coordinator) hasWholeInput(t *target) bool {
+	for name := range t.members {
+		lacksInput := c.targets.unbounded[name] || c.isBehind(name) && slices.Contains(t.revisers, name)
+		if lacksInput && !t.waits(name) || !c.otherInputsAreComplete(t, name) {
+			return false
+		}
+	}
 	return true
 }
 
