@@ -13,8 +13,9 @@ import (
 const (
 	// maxCheapCount is the greatest constant length of a text or list that counts as cheap to make.
 	maxCheapCount = 1024
-	// maxCheapFactor is the greatest result of lengthFactor that does.
-	maxCheapFactor = maxCheapCount / RowFloor
+	// maxCheapFactor is the greatest result of lengthFactor that does. It is small, because the factors of stacked
+	// views multiply.
+	maxCheapFactor = 4
 )
 
 // IsCostly reports whether the built-in functions of e, which may be nil, can take much longer than reading
@@ -39,14 +40,14 @@ func IsCostly(e ast.Expr) bool {
 	})
 }
 
-// lengthFactor estimates the length of the longest value in e, which may be nil, as a multiple of that of a field.
-// A constant text counts in units of RowFloor.
+// lengthFactor bounds the length of the longest value in e, which may be nil, as a multiple of that of a field.
+// A constant of maxCheapCount bytes counts as maxCheapFactor.
 func lengthFactor(e ast.Expr) (factor float64) {
 	switch e := e.(type) {
 	case *ast.Path:
 		return 1
 	case *ast.Literal:
-		return float64(max(len(e.Text), 1)) / RowFloor
+		return float64(max(len(e.Text), 1)) * maxCheapFactor / maxCheapCount
 	}
 	ast.Walk(e, func(part ast.Expr) bool {
 		if part != e {
@@ -55,21 +56,25 @@ func lengthFactor(e ast.Expr) (factor float64) {
 		return part == e
 	})
 	if call, ok := e.(*ast.Call); ok {
-		factor *= copiesOf(call)
+		factor *= callFactor(call)
 	}
 	return factor
 }
 
-// copiesOf estimates how many times a call repeats its first argument.
-func copiesOf(call *ast.Call) float64 {
+// callFactor bounds by how much a call multiplies the length of its first argument.
+func callFactor(call *ast.Call) float64 {
 	switch call.Name.Name {
 	case "repeat", "sql_repeat_blob", "sql_list_repeat":
-		if count, ok := lastLiteral(call); ok {
+		if count := literalArgument(call, 1); count != nil {
 			return float64(max(count.Int, 1))
 		}
 	case "replace", "sql_replace":
-		if replacement, ok := lastLiteral(call); ok {
-			return max(float64(len(replacement.Text))/rarity, 1)
+		shortestMatch := 1
+		if from := literalArgument(call, 1); from != nil {
+			shortestMatch = max(len(from.Text), 1)
+		}
+		if to := literalArgument(call, 2); to != nil {
+			return max(float64(len(to.Text))/float64(shortestMatch), 1)
 		}
 	default:
 		return 1
@@ -77,11 +82,12 @@ func copiesOf(call *ast.Call) float64 {
 	return math.Inf(1)
 }
 
-func lastLiteral(call *ast.Call) (literal *ast.Literal, ok bool) {
-	if len(call.Args) > 0 {
-		literal, ok = call.Args[len(call.Args)-1].(*ast.Literal)
+// literalArgument returns an argument of a call, or nil if that is no literal.
+func literalArgument(call *ast.Call, i int) (literal *ast.Literal) {
+	if i < len(call.Args) {
+		literal, _ = call.Args[i].(*ast.Literal)
 	}
-	return literal, ok
+	return literal
 }
 
 func containsCall(e ast.Expr, match func(*ast.Call) bool) (found bool) {

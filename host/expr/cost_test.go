@@ -22,16 +22,17 @@ func TestIsCostly(t *testing.T) {
 		"lpad(input.s, input.n, '0')":           true,
 		"rpad(input.s, input.n, '0')":           true,
 
-		"repeat(input.s, 16)":                    false,
-		"repeat(input.s, 1000)":                  true,
-		"repeat('-', 80)":                        false,
-		"repeat('-', input.n)":                   true,
-		"repeat(upper(repeat(input.s, 10)), 10)": true,
-		"sql_replace(input.s, '&', '&amp;')":     false,
-		"sql_replace(input.s, 'a', input.t)":     true,
+		"repeat(input.s, 4)":                      false,
+		"repeat(input.s, 5)":                      true,
+		"repeat('-', 80)":                         false,
+		"repeat('-', input.n)":                    true,
+		"repeat(upper(repeat(input.s, 3)), 3)":    true,
+		"sql_replace(input.s, '&amp;', '&#x26;')": false,
+		"sql_replace(input.s, 'a', input.t)":      true,
 
-		"concat(input.s, '" + strings.Repeat("a", 2000) + "')":          true,
-		"sql_replace(input.s, 'a', '" + strings.Repeat("a", 200) + "')": true,
+		"sql_replace(sql_replace(input.s, 'a', 'aaa'), 'a', 'aaa')": true,
+
+		"concat(input.s, '" + strings.Repeat("a", 2000) + "')": true,
 
 		"sql_regexp_matches(input.s, 'a+')":      true,
 		"sql_pg_regexp_match(input.s, 'a+', '')": true,
