@@ -15,9 +15,12 @@ import (
 // still be cancelled by a retraction, and a pause does not wait for them.
 
 const (
-	// portionTime is how long the reader should take for one portion.
-	portionTime    = 500 * time.Millisecond
+	// portionTime is how long the reader should take for one portion. Writers share the commit that stores its
+	// results, which can be much wider than the rows.
+	portionTime    = 50 * time.Millisecond
 	maxPortionRows = 1 << 14
+	// A commit waits for the last portion unless the one before it took longer than maxGraceTime.
+	maxGraceTime = 500 * time.Millisecond
 	// firstRows is how many rows a current unit sends in an epoch before its reader has applied any.
 	firstRows = 4
 
@@ -107,7 +110,7 @@ func (u *unit) sendPortion(l *lanes.Lane, now vtime.Logical) (more bool) {
 		}
 	}
 	if u.state.Count(tableQueued) == 0 {
-		if b.took <= portionTime {
+		if b.took <= maxGraceTime {
 			b.grace = 2 * b.took
 		}
 		b.portionRows = 0
