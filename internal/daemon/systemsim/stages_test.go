@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/internal/soak"
 )
 
@@ -117,6 +118,34 @@ func TestViewsFollowTargets(t *testing.T) {
 			time.Sleep(upTo(s.rng, 80*time.Millisecond))
 			create("joint", nil, second, mixed)
 			s.traffic(30, 2*time.Millisecond)
+			s.converge()
+		})
+	})
+}
+
+// TestSubscribersOfStackedLags subscribes to views whose inputs begin to lag at different times, while other
+// views come and go.
+func TestSubscribersOfStackedLags(t *testing.T) {
+	eachSeed(t, 2, 100, func(t *testing.T, seed uint64) {
+		simulate(t, 1+2*int(seed%2), 2*seed+1, func(s *simulation) {
+			create := func(name string, st *stage, inputs ...*relation) *relation {
+				s.execute(s.createView(name, query{inputs: inputs, join: len(inputs) > 1, stage: st, factor: 1}))
+				return s.view(name)
+			}
+			ranked := create("ranked", stages[0], s.orders)
+			pairs := create("pairs", nil, s.orders, s.orders)
+			for _, v := range []*relation{create("mixed", nil, ranked, pairs), create("joint", nil, ranked, s.orders)} {
+				s.Work.Go(func() {
+					for osclock.Wait(s.t.Context(), 10*time.Millisecond) == nil {
+						s.subscribe(s.t.Context(), s.Nodes[0], v)
+					}
+				})
+			}
+			for i := range 3 {
+				s.traffic(10, 2*time.Millisecond)
+				time.Sleep(upTo(s.rng, 20*time.Millisecond))
+				s.execute(s.dropView(create(fmt.Sprint("other", i), nil, s.orders)))
+			}
 			s.converge()
 		})
 	})
