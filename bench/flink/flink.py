@@ -5,6 +5,7 @@ import argparse
 import itertools
 import re
 import shutil
+import statistics
 import subprocess
 import sys
 from pathlib import Path
@@ -38,14 +39,20 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def output(directory: Path, job: str) -> Path:
-    """Returns a glob for the files that a measured job wrote."""
-    return directory / "flink" / job / "**" / "part-*"
+    """Returns a glob for the files that a measured job wrote in its first round."""
+    return directory / "flink" / f"{job}-0" / "**" / "part-*"
 
 
 def measure(
-    home: Path, directory: Path, inputs: list[str], jobs: dict[str, str], warm_up: int, parallelism: int = 1
+    home: Path,
+    directory: Path,
+    inputs: list[str],
+    jobs: dict[str, str],
+    warm_up: int,
+    rounds: int,
+    parallelism: int = 1,
 ) -> dict[str, Times]:
-    """Runs the jobs in one JVM, in directory, and returns the times of each.
+    """Runs the jobs in one JVM, in directory, and returns the median times of each over so many rounds.
 
     A job is a script whose statements end with a semicolon and a newline. In it, {input} stands for the
     directory of the files named by inputs. Its last statement is a query after {to_file}, {to_nothing}, or
@@ -64,8 +71,10 @@ def measure(
             sample.writelines(itertools.islice(source, warm_up))
 
     runs = [(f"{name}-warm-up", sql, samples) for name, sql in jobs.items() if warm_up]
-    runs += [("empty-warm-up", EMPTY, samples), ("empty", EMPTY, samples)]
-    runs += [(name, sql, directory) for name, sql in jobs.items()]
+    runs.append(("empty-warm-up", EMPTY, samples))
+    for number in range(rounds):
+        runs.append((f"empty-{number}", EMPTY, samples))
+        runs += [(f"{name}-{number}", sql, directory) for name, sql in jobs.items()]
     for name, sql, source_directory in runs:
         files = f"WITH ('connector' = 'filesystem', 'format' = 'json', 'path' = '{work / name}') AS"
         script = re.sub(r"^--.*\n", "", sql, flags=re.MULTILINE).format(
@@ -86,4 +95,9 @@ def measure(
         sys.exit(f"Flink failed; see {log}")
     lines = zip(runs, done.stdout.splitlines(), strict=True)
     times = {name: Times(*map(float, line.split())) for (name, _, _), line in lines}
-    return {name: Times(times[name].wall - times["empty"].wall, times[name].cpu - times["empty"].cpu) for name in jobs}
+
+    def median(name: str) -> Times:
+        return Times(*map(statistics.median, zip(*(times[f"{name}-{number}"] for number in range(rounds)))))
+
+    empty = median("empty")
+    return {name: Times(median(name).wall - empty.wall, median(name).cpu - empty.cpu) for name in jobs}

@@ -116,7 +116,7 @@ def main() -> None:
     parser.add_argument("--nervixd", type=Path, default=Path("bin/nervixd"))
     parser.add_argument("--dir", type=Path, default=Path("bench-out/jobs"))
     parser.add_argument("--rows", type=int, default=3_000_000)
-    parser.add_argument("--rounds", type=int, default=3, help="runs of Nervix and DuckDB; Flink runs once")
+    parser.add_argument("--rounds", type=int, default=3, help="runs of each job")
     parser.add_argument("--only", nargs="+", choices=list(jobs.JOBS), default=list(jobs.JOBS))
     parser.add_argument("--forms", nargs="+", choices=forms, default=forms)
     parser.add_argument("--nodes", type=int, choices=[1, 3], default=1, help="of the server")
@@ -136,7 +136,7 @@ def main() -> None:
     if args.flink:
         scripts = {name: f"{jobs.FLINK_TABLES}{job.flink};\n" for name, job in chosen.items() if job.flink}
         inputs = ["bids.ndjson", "people.ndjson"]
-        in_flink = flink.measure(args.flink, directory, inputs, scripts, args.warm_up, parallelism=2)
+        in_flink = flink.measure(args.flink, directory, inputs, scripts, args.warm_up, args.rounds, parallelism=2)
 
     print(f"Wall / CPU seconds for {args.rows:,} bids. A rate is the peer's time divided by that of Nervix.\n")
     print("| Job | Nervix | Cores | MiB | DuckDB | Rate | Flink | Rate |\n" + "| --- " * 8 + "|")

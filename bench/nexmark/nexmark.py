@@ -141,7 +141,8 @@ def main() -> None:
         inputs = [FILES[table] for table in ("person", "auction", "bid")]
         sql = {q: ("{to_nothing} " if q in UPDATING else "{to_file} ") + text for q, text in ours.items()} | sql
         jobs = {q: shared + sql[q] for q in queries if q not in MISSING_IN_FLINK}
-        theirs = {q: times.cpu for q, times in flink.measure(args.flink, directory, inputs, jobs, args.warm_up).items()}
+        in_flink = flink.measure(args.flink, directory, inputs, jobs, args.warm_up, args.rounds)
+        theirs = {q: times.cpu for q, times in in_flink.items()}
 
     print(f"Seconds for {args.events:,} events. Rate is Flink's CPU time divided by that of Nervix.\n")
     print("| Query | Results | Wall | CPU | CPU in NSPL | CPU of Flink | Rate |\n" + "| --- " * 7 + "|")
