@@ -56,6 +56,7 @@ type Store interface {
 	Marks() map[ident.ShardID]state.Mark
 	OpenReplicatedKeyed(ctx context.Context, id keyed.ID, lanes int, r state.KeyedReplicator) ([]keyed.Log, error)
 	KeyedHeads(state.Scope) map[keyed.ID]state.Stamp
+	HasKeyedHead(state.Scope, keyed.ID) bool
 	CommitEmpty(r state.KeyedReplicator, done func(error))
 	ReadKeyed(selected func(keyed.ID) bool, heads map[keyed.ID]state.Stamp) (*state.KeyedReader, error)
 	WriteKeyed() *state.KeyedWriter

@@ -168,16 +168,13 @@ func (f *feed) sendCommits(s *session, records []state.Record, then func(frame))
 // commitRecords returns the records of the commits that the replica does not have yet, and updates its
 // heads. It omits the deltas of state that has been deleted since, which the replica may have deleted too.
 func (f *feed) commitRecords(writes []*Write, theirs heads) (records []state.Record) {
-	var ours heads
+	scope := *f.p.scope.Load()
 	for _, w := range writes {
 		for _, d := range w.commit {
 			if d.At.Revision <= theirs[d.ID].Revision {
 				continue
 			}
-			if ours == nil {
-				ours = f.p.heads()
-			}
-			if _, exists := ours[d.ID]; exists {
+			if f.p.store.HasKeyedHead(scope, d.ID) {
 				records = append(records, d.Records()...)
 				theirs[d.ID] = d.At
 			}

@@ -22,12 +22,24 @@ func (s *Store) KeyedHeads(scope Scope) map[keyed.ID]Stamp {
 	defer d.mu.Unlock()
 	heads := make(map[keyed.ID]Stamp)
 	for id, st := range d.mu.streams {
-		if st.durable.Revision > 0 && !st.gone && scope.ContainsKeyed(id) {
+		if st.hasHead() && scope.ContainsKeyed(id) {
 			heads[id] = st.durable
 		}
 	}
 	return heads
 }
+
+// HasKeyedHead reports whether KeyedHeads would have an entry for id, in constant time.
+func (s *Store) HasKeyedHead(scope Scope, id keyed.ID) bool {
+	d := s.keyed
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	st := d.mu.streams[id]
+	return st != nil && st.hasHead() && scope.ContainsKeyed(id)
+}
+
+// hasHead reports whether the stream has a durable delta, and has not been deleted. The caller holds the store's lock.
+func (st *stream) hasHead() bool { return st.durable.Revision > 0 && !st.gone }
 
 // KeyedReader returns the records that make another copy equal to this one, as it was at one commit.
 // Until it is closed, the store keeps later deltas, so that a second reader can continue where it ended.

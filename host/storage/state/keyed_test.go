@@ -483,6 +483,7 @@ func TestKeyedCopies(t *testing.T) {
 		if !maps.Equal(owner.KeyedHeads(shopScope), replica.KeyedHeads(shopScope)) {
 			t.Fatalf("heads %v and %v", owner.KeyedHeads(shopScope), replica.KeyedHeads(shopScope))
 		}
+		require.Equal(t, owner.HasKeyedHead(shopScope, counter), first != KeyedDrop)
 		wantGroups(t, replica, counter, want)
 	}
 	tables := mustTables(t, owner, counter)
