@@ -54,8 +54,8 @@ func mysqlRules() *descriptor.Rules {
 		}},
 		Sink: []rule{{
 			Key: "on_conflict", When: all(set("on_conflict"), unset("conflict_columns")),
-			Message: "DO UPDATE needs the columns that identify a row",
-			Hint:    "name the columns of the unique index: ON CONFLICT ('id') DO UPDATE",
+			Message: "'on_conflict' needs the columns that identify a row",
+			Hint:    `set 'conflict_columns' to the columns of a unique index, such as '["id"]'`,
 		}},
 	}
 }
