@@ -4,8 +4,9 @@ package client
 
 import "github.com/nervix-go/nervix/host/kernel/fault"
 
-// A Warning says that a table or view that was read is incomplete (the Code "sql.incomplete"), or that a
-// source upstream of it is down ("sql.source_down"). Relation is its name, and Message describes the cause.
+// A Warning says that a table or view that was read is incomplete (the Code "sql.incomplete"), that a
+// source upstream of it is down ("sql.source_down"), or that a file lacks one of its columns
+// ("sql.missing_column"). Relation is its name, and Message describes the cause.
 type Warning = fault.Warning
 
 // Warnings returns the current warnings about the subscribed table or view. They change when it is marked

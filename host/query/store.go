@@ -67,8 +67,8 @@ type Scan struct {
 	Now *vtime.Logical
 	// First, if not nil, lets the store omit rows. It requires that Keys and Filter are nil.
 	First *FirstRows
-	// Warn is called by Next if a table that is read from its source skips a record. If it is nil, the
-	// scan fails instead.
+	// Warn is called by Next if a table that is read from its source skips a record, or finds a column
+	// missing. If it is nil, the scan fails instead of skipping.
 	Warn func(fault.Warning)
 	// AcceptsMerged lets a subscription continue when a lagging view combines several commits.
 	AcceptsMerged bool

@@ -20,6 +20,8 @@ const (
 	SQLSnapshotOld Code = "sql.snapshot_old"
 	SQLIncomplete  Code = "sql.incomplete"
 	SQLSourceDown  Code = "sql.source_down"
+
+	SQLMissingColumn Code = "sql.missing_column"
 )
 
 func sqlCodes() []Entry {
@@ -46,6 +48,8 @@ func sqlCodes() []Entry {
 			"correct the cause and run REFRESH MATERIALIZED VIEW, or accept the loss with ACKNOWLEDGE"},
 		{SQLSourceDown, ClassUser, RetryNever, "A warning: a statement has read a table or view whose source is down.",
 			"the node keeps reconnecting; DESCRIBE shows the state of the source"},
+		{SQLMissingColumn, ClassUser, RetryNever, "A warning: a query has read a file that lacks a column of its table.",
+			"check the spelling of the column, or create the table with LIKE SOURCE"},
 		{SQLAtLeastOnce, ClassUser, RetryNever, "A warning of release 0.5: a table function can get a row twice.",
 			"upgrade, and create the view again"},
 	}

@@ -15,19 +15,24 @@ type missingFielder interface {
 	MissingFields() []string
 }
 
-// reportMissingFields lists the fields that the decoder's layout lacks as unread input. Each is logged
-// once, however many files or epochs lack it. Those that directories supply are not missing.
+// reportMissingFields passes the fields that the decoder's layout lacks to g.reportMissing, if that is
+// set. An ingestor lists them as unread input, and logs each once, however many files or epochs lack
+// it. Those that directories supply are not missing.
 func (g *group) reportMissingFields(decoder codec.Decoder, supplied []directoryField) {
 	d, ok := decoder.(missingFielder)
-	if !ok || g.i.lane == nil { // a Replayer or Reader has no lane
+	if !ok {
 		return
 	}
 	const reason = "the header or writer's schema of some input lacks it, so it is null there; check its spelling"
 	for _, name := range d.MissingFields() {
-		isSupplied := func(f directoryField) bool { return strings.EqualFold(strings.TrimPrefix(name, "field "), f.Key) }
-		if slices.ContainsFunc(supplied, isSupplied) {
-			continue
+		field := strings.TrimPrefix(name, "field ")
+		isSupplied := func(f directoryField) bool { return strings.EqualFold(field, f.Key) }
+		switch {
+		case slices.ContainsFunc(supplied, isSupplied):
+		case g.reportMissing != nil:
+			g.reportMissing(field, reason)
+		case g.i.lane != nil: // a Replayer has no lane
+			g.i.reportUnread(name, reason)
 		}
-		g.i.reportUnread(name, reason)
 	}
 }

@@ -164,7 +164,7 @@ func (s *session) appendLoadFaults(list []fault.Warning, at revision, relations 
 	return list
 }
 
-// A warningSnapshot warns the client of a query when a scan skips records of a source.
+// A warningSnapshot warns the client of a query when a scan skips records of a source, or misses a column.
 type warningSnapshot struct {
 	query.Snapshot
 	statement *planned

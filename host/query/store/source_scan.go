@@ -8,6 +8,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"io"
+	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -16,6 +17,7 @@ import (
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/expr"
 	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/operator/ingestor"
 	"github.com/nervix-go/nervix/host/operator/runtime"
@@ -40,7 +42,8 @@ func (n *snapshot) scanSource(ctx context.Context, scan query.Scan) (query.Rows,
 	}
 	r := &sourceRows{snapshot: n, scan: scan, route: &plan.Routes[0]}
 	var err error
-	r.reader, err = ingestor.OpenReader(ctx, n.store.engine.Sources(), plan, *cmp.Or(scan.Now, &n.now), r.skip)
+	now := *cmp.Or(scan.Now, &n.now)
+	r.reader, err = ingestor.OpenReader(ctx, n.store.engine.Sources(), plan, now, r.skip, r.warnOfMissing)
 	if err != nil {
 		return nil, r.explain(ctx, err)
 	}
@@ -62,6 +65,18 @@ func (r *sourceRows) skip(reason string) error {
 		Message: "TABLE " + table + " is incomplete: the query has skipped input, such as " + reason,
 	})
 	return nil
+}
+
+// warnOfMissing warns of a column that some input lacks, unless the query does not read it.
+func (r *sourceRows) warnOfMissing(field, reason string) {
+	if r.scan.Warn == nil || !slices.Contains(r.scan.Fields, ident.Name(field)) {
+		return
+	}
+	table := string(r.scan.Relation)
+	r.scan.Warn(fault.Warning{
+		Code: fault.SQLMissingColumn, Relation: table,
+		Message: "TABLE " + table + ", column " + field + ": " + reason,
+	})
 }
 
 // explain turns an error of the reader into that of the query.

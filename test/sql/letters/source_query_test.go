@@ -61,6 +61,19 @@ func TestLimitStopsReadingTheSource(t *testing.T) {
 	s.selects("SELECT sum(n) FROM lenient", "40005")
 }
 
+func TestQueryWarnsOfAMissingColumn(t *testing.T) {
+	s := open(t, "")
+	s.Write("city=oslo/a.csv", "id,amount\n1,5\nbad,6\n")
+	s.Do("CREATE TABLE t (id BIGINT, price BIGINT, city VARCHAR) FROM FILE '*/*.csv' DECODE CSV")
+	warnings := fmt.Sprint(s.Do("FROM t").Warnings)
+	nodes.Contains(t, warnings, "sql.missing_column", "column price", "check its spelling", "the query has skipped")
+
+	// The directory supplies the city.
+	if warnings := fmt.Sprint(s.Do("SELECT id, city FROM t").Warnings); strings.Contains(warnings, "sql.missing_column") {
+		t.Errorf("a query of the other columns has the warnings %s", warnings)
+	}
+}
+
 func TestColumnsOfTextFiles(t *testing.T) {
 	s := open(t, "", `{"id":1,"on":"2026-03-01","at":{"x":[1.5]},"any":1}`, `{"id":2,"any":"a"}`)
 	s.responds("CREATE TABLE j (LIKE SOURCE, id SMALLINT) FROM FILE 'in' DECODE JSON", `inferred "on" DATE`, `"any" is JSON`)

@@ -17,7 +17,8 @@ class ResultWarning:
     """Says that the rows of a table or view may be wrong or out of date.
 
     Attributes:
-        code: "sql.incomplete", or "sql.source_down" if a source upstream of it is down.
+        code: "sql.incomplete", "sql.source_down" if a source upstream of it is down, or
+            "sql.missing_column" if a file lacks one of its columns.
         relation: The name of the table or view that was read.
         message: The cause, for people.
     """
