@@ -77,6 +77,9 @@ func (c *candidate) describeTable(table *ast.CreateTable) (*descriptor.SourceTab
 	case readsRecords(table) && !usesRegistry(format) && format != ast.InlineJSON:
 		return nil, infer.SourceError(table.Decode.Span, "LIKE SOURCE cannot infer the columns of a topic in this format",
 			"write DECODE JSON, AVRO or PROTOBUF, or declare the columns")
+	case parquet != nil && table.Decode.Codec.Name != "":
+		return nil, infer.SourceError(table.Decode.Span, "LIKE SOURCE cannot infer columns through a codec",
+			"declare the columns as in the codec's schema")
 	case parquet != nil && !sampled && format != ast.InlineAvro && format != ast.InlineParquet:
 		return nil, infer.SourceError(table.Decode.Span, "only the columns of JSON, CSV, Avro and Parquet files can be inferred",
 			"declare them, or name a message with DECODE PROTOBUF USING RESOURCE")

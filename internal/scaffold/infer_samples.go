@@ -75,7 +75,8 @@ func (t *Table) addCSVSample(text []byte) error {
 		return err
 	}
 	if reason := p.csv.codecReason(); reason != "" {
-		return fmt.Errorf("DECODE CSV cannot read it, because %s; nervix init writes a codec for DECODE USING", reason)
+		return fmt.Errorf("DECODE CSV cannot read it, because %s; create the schemas and the codec that "+
+			"nervix init prints, declare the columns, and write DECODE USING", reason)
 	}
 
 	// There is a field for each column that has a key.

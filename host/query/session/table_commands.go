@@ -173,11 +173,15 @@ func (s *session) queueTableChange(ctx context.Context, c *ast.ChangeTable) erro
 	}
 	def := draft.Catalog.Relation(s.namesIn(draft.Catalog).Find(string(c.Name.Name)))
 	table := ast.AsWritableTable(def)
+	_, isView := def.(*ast.CreateView)
 	switch {
 	case def == nil && c.IfExists:
 		return nil
 	case def == nil:
 		return ddl.UnknownRelation(string(c.Name.Name), c.Name.Span)
+	case isView:
+		return query.NewError(fault.SQLUnsupported, "a view has no unique indexes, constraints or columns of its own to change",
+			"use CREATE INDEX without UNIQUE, or change its query with CREATE OR REPLACE VIEW")
 	case table == nil:
 		return query.NewError(fault.SQLUnsupported, "this change is supported only on a table without FROM",
 			"DROP and CREATE it in one transaction, or use nervix apply")

@@ -34,7 +34,7 @@ func (b *Binder) operand(item *ast.FromItem, around enclosing) *scope {
 	switch {
 	case item.Path != nil:
 		b.Fail(fault.SQLUnsupported, "a quoted path can replace a table only in `nervixd sql`",
-			"write CREATE TABLE name (columns) FROM FILE 'path' DECODE JSON")
+			"write CREATE TABLE name (LIKE SOURCE) FROM FILE 'path' DECODE JSON, or CSV, AVRO or PARQUET")
 	case item.Call != nil:
 		s = b.tableFunction(item, around)
 		b.tracePlan(s.node)
