@@ -121,6 +121,9 @@ func (c *candidate) remove(i int, ref ident.Ref) {
 // unknownTarget reports that an ALTER or DROP names nothing.
 func (c *candidate) unknownTarget(i int, ref ident.Ref, span fault.Span) {
 	hint := c.nearest(ref)
+	if _, isView := c.now.Relation(ref.Name).(*ast.CreateView); isView && ref.Kind == ident.KindTable {
+		hint = string(ref.Name) + " is a view; change its query with CREATE OR REPLACE VIEW"
+	}
 	c.atChange(i, fault.At(fault.StageResolve, fault.ObjectUnknown, span, "there is no "+object(ref)+" in domain "+string(c.domain), hint))
 }
 

@@ -66,8 +66,7 @@ func logOf(env sdk.Environment) *slog.Logger {
 // cleanPath refuses what can never stay below a root; links are fileroot's part.
 func cleanPath(p string) (string, error) {
 	if p == "" || filepath.IsAbs(p) {
-		return "", sdk.Definitive(fmt.Errorf(
-			"path %q must be relative to the client's root, which defaults to the node's --file-root", p))
+		return "", sdk.Definitive(fmt.Errorf("path %q must be relative to the file root; see nervixd --file-root", p))
 	}
 	for _, part := range strings.Split(filepath.ToSlash(p), "/") {
 		if part == ".." {

@@ -176,7 +176,7 @@ func TestConfinement(t *testing.T) {
 	w.refused(w.sourcePlan("link"), "escapes")
 	w.refused(w.sourcePlan("dir/secret"), "escapes")
 	w.refused(w.sourcePlan("sub/../a"), "leaves its root")
-	w.refused(w.sourcePlan("/etc/passwd"), "not relative")
+	w.refused(w.sourcePlan("/etc/passwd"), "must be relative")
 	w.refused(w.sourcePlan("sub"), "is a directory; read its files with 'sub/**/*'")
 	if err := syscall.Mkfifo(w.path("pipe"), 0o600); err != nil {
 		t.Fatal(err)
