@@ -68,8 +68,10 @@ type Scan struct {
 	// First, if not nil, lets the store omit rows. It requires that Keys and Filter are nil.
 	First *FirstRows
 	// Warn is called by Next if a table that is read from its source skips a record, or finds a column
-	// missing. If it is nil, the scan fails instead of skipping.
+	// missing. It may be nil unless MaySkip is set.
 	Warn func(fault.Warning)
+	// MaySkip lets such a scan skip a bad record instead of failing.
+	MaySkip bool
 	// AcceptsMerged lets a subscription continue when a lagging view combines several commits.
 	AcceptsMerged bool
 }

@@ -32,7 +32,7 @@ type group struct {
 	// relaxed has the results of decoderFor.
 	relaxed map[string]codec.Decoder
 	// reportMissing is set by a Reader; see reportMissingFields.
-	reportMissing func(field, reason string)
+	reportMissing func(fields []string, reason string)
 	// compoundRowBytes is the least memory of a row if a payload can hold several, and otherwise 0.
 	compoundRowBytes int
 	tables           tableSplit

@@ -24,15 +24,19 @@ func (g *group) reportMissingFields(decoder codec.Decoder, supplied []directoryF
 		return
 	}
 	const reason = "the header or writer's schema of some input lacks it, so it is null there; check its spelling"
+	var missing []string
 	for _, name := range d.MissingFields() {
 		field := strings.TrimPrefix(name, "field ")
 		isSupplied := func(f directoryField) bool { return strings.EqualFold(field, f.Key) }
 		switch {
 		case slices.ContainsFunc(supplied, isSupplied):
 		case g.reportMissing != nil:
-			g.reportMissing(field, reason)
+			missing = append(missing, field)
 		case g.i.lane != nil: // a Replayer has no lane
 			g.i.reportUnread(name, reason)
 		}
+	}
+	if len(missing) > 0 {
+		g.reportMissing(missing, reason)
 	}
 }

@@ -53,10 +53,10 @@ type Reader struct {
 
 // OpenReader opens the source of a model.Graph.BoundedIngestor. now is the result of now() in
 // computed columns. Next calls skip when it leaves out input, and fails if that does. It calls missing,
-// possibly repeatedly, for each field that is null because the layout of some input lacks it.
+// possibly repeatedly, with the fields that are null because the layout of some input lacks them.
 func OpenReader(
 	ctx context.Context, sources connector.Sources, plan *model.Ingestor, now vtime.Logical,
-	skip func(reason string) error, missing func(field, reason string),
+	skip func(reason string) error, missing func(fields []string, reason string),
 ) (*Reader, error) {
 	i := &instance{plan: plan, config: Config{Alloc: memory.DefaultAllocator}}
 	i.group = group{i: i, now: now, decoder: codec.Configure(plan.Codec.NewDecoder(), plan.Decoding), reportMissing: missing}

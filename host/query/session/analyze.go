@@ -25,7 +25,7 @@ func (p *planned) analyze(ctx context.Context, call query.Call) (out control.Out
 	}
 	defer pin.release()
 	if snapshot != nil {
-		snapshot = &warningSnapshot{Snapshot: snapshot, statement: p}
+		snapshot = warningSnapshot{snapshot, &scanWarnings{statement: p}}
 	}
 	explain := p.stmt.(*ast.Explain)
 	q := explain.Statement.(*ast.QueryStatement).Query

@@ -64,10 +64,10 @@ func (p *planned) reply(ctx context.Context, arguments query.Arguments) (describ
 		return describe.Entries{}, err
 	}
 	defer pin.release()
-	warning := &warningSnapshot{Snapshot: p.session.atTransactionTime(snapshot), statement: p}
-	rows, err := p.query.Reply(ctx, warning, arguments)
+	warnings := &scanWarnings{statement: p}
+	rows, err := p.query.Reply(ctx, warningSnapshot{p.session.atTransactionTime(snapshot), warnings}, arguments)
 	if err == nil {
-		p.warnOfReads(p.query.Relations(), warning.sent)
+		p.warnOfReads(p.query.Relations(), warnings.sent)
 	}
 	return rows, err
 }

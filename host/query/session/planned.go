@@ -304,9 +304,10 @@ func (p *planned) attempt(ctx context.Context, call query.Call) (result query.Re
 	case p.subscription != nil:
 		result.Rows, err = p.subscribe(ctx, call.Arguments)
 	case p.write != nil:
-		result, err = p.change(ctx, call)
+		warnings := &scanWarnings{statement: p}
+		result, err = p.change(ctx, call, warnings)
 		if err == nil {
-			p.warnOfReads(p.write.Relations(), nil)
+			p.warnOfReads(p.write.Relations(), warnings.sent)
 		}
 	case p.analyzed != nil:
 		report, err := p.analyze(ctx, call)
@@ -336,13 +337,13 @@ func (p *planned) read(ctx context.Context, call query.Call) (query.Rows, error)
 	if err != nil {
 		return nil, err
 	}
-	warning := &warningSnapshot{Snapshot: s.atTransactionTime(snapshot), statement: p}
-	rows, err := p.query.Run(warning, call.Arguments)
+	warnings := &scanWarnings{statement: p}
+	rows, err := p.query.Run(warningSnapshot{s.atTransactionTime(snapshot), warnings}, call.Arguments)
 	if err != nil {
 		pin.release()
 		return nil, err
 	}
-	warning.sent = p.warnOfReads(p.query.Relations(), nil)
+	warnings.sent = p.warnOfReads(p.query.Relations(), nil)
 	if pin == nil {
 		return rows, nil
 	}
@@ -363,7 +364,7 @@ func (p *planned) readAfterCommit(ctx context.Context, call query.Call) (query.R
 }
 
 // change executes a write.
-func (p *planned) change(ctx context.Context, call query.Call) (query.Result, error) {
+func (p *planned) change(ctx context.Context, call query.Call, warnings *scanWarnings) (query.Result, error) {
 	s := p.session
 	if err := s.checkWritable(); err != nil {
 		return query.Result{}, err
@@ -380,7 +381,7 @@ func (p *planned) change(ctx context.Context, call query.Call) (query.Result, er
 	call = s.withWriteLimits(call)
 	if call.Last && !t.explicit && !t.hasWrites() && t.snapshot == nil && len(t.queued) == 0 {
 		defer s.releaseWrites()
-		return write.Autocommit(s.reportingWaits(ctx), p.write, s.config.Store, waitingLog{s}, call)
+		return write.Autocommit(s.reportingWaits(ctx), p.write, warningStore{s.config.Store, warnings}, waitingLog{s}, call)
 	}
 	sources := p.write.Sources()
 	pin, err := s.pinEpochs(ctx, p.revision, write.WithWritable(p.write.Relations(), sources), false)
@@ -388,7 +389,7 @@ func (p *planned) change(ctx context.Context, call query.Call) (query.Result, er
 		return query.Result{}, err
 	}
 	defer pin.release()
-	result, err := t.writes.Execute(ctx, p.write, s.atTransactionTime(pin.snapshot), call)
+	result, err := t.writes.Execute(ctx, p.write, warningSnapshot{s.atTransactionTime(pin.snapshot), warnings}, call)
 	if err == nil {
 		t.reads = t.reads.AfterWrite(p.write, sources, pin.snapshot)
 	}

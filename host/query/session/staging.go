@@ -142,5 +142,5 @@ func (s *session) writeCommitted(ctx context.Context, at revision, text string) 
 	if err != nil {
 		return query.Result{}, err
 	}
-	return p.change(ctx, query.Call{})
+	return p.change(ctx, query.Call{}, &scanWarnings{statement: p})
 }

@@ -164,23 +164,48 @@ func (s *session) appendLoadFaults(list []fault.Warning, at revision, relations 
 	return list
 }
 
-// A warningSnapshot warns the client of a query when a scan skips records of a source, or misses a column.
-type warningSnapshot struct {
-	query.Snapshot
+// scanWarnings passes to the client what the scans of one statement find wrong with their sources.
+type scanWarnings struct {
 	statement *planned
-	// sent has all warnings of the query so far.
+	// sent has all warnings of the statement so far.
 	sent []fault.Warning
 }
 
-// Scan implements query.Snapshot.
-func (s *warningSnapshot) Scan(ctx context.Context, scan query.Scan) (query.Rows, error) {
-	scan.Warn = func(w fault.Warning) {
-		if before := s.sent; !w.In(before) {
-			s.sent = append(s.sent, w)
-			s.statement.warn(before, s.sent)
-		}
+func (s *scanWarnings) add(w fault.Warning) {
+	before := s.sent
+	if !w.In(before) {
+		s.sent = append(s.sent, w)
+		s.statement.warn(before, s.sent)
 	}
+}
+
+// A warningSnapshot reports the warnings of its scans.
+type warningSnapshot struct {
+	query.Snapshot
+	warnings *scanWarnings
+}
+
+// Scan implements query.Snapshot. A write must not store a result that lacks records.
+func (s warningSnapshot) Scan(ctx context.Context, scan query.Scan) (query.Rows, error) {
+	scan.Warn, scan.MaySkip = s.warnings.add, s.warnings.statement.write == nil
 	return s.Snapshot.Scan(ctx, scan)
+}
+
+// A warningStore is for writes that take their own snapshots, and makes each a warningSnapshot.
+type warningStore struct {
+	query.Store
+	warnings *scanWarnings
+}
+
+// Snapshot implements query.Store.
+func (s warningStore) Snapshot(
+	ctx context.Context, d *registry.Domain, relations []ident.Name, options query.ReadOptions,
+) (query.Snapshot, error) {
+	snapshot, err := s.Store.Snapshot(ctx, d, relations, options)
+	if err != nil {
+		return nil, err
+	}
+	return warningSnapshot{snapshot, s.warnings}, nil
 }
 
 // warn passes a change of the statement's warnings to the client.

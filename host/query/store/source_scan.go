@@ -9,6 +9,7 @@ import (
 	"errors"
 	"io"
 	"slices"
+	"strings"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -17,8 +18,8 @@ import (
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/expr"
 	"github.com/nervix-go/nervix/host/kernel/fault"
-	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/operator/ingestor"
 	"github.com/nervix-go/nervix/host/operator/runtime"
 	"github.com/nervix-go/nervix/host/query"
@@ -55,7 +56,7 @@ func (r *sourceRows) skip(reason string) error {
 	switch {
 	case r.route.Policy.Kind == model.PolicyIgnore || r.warned:
 		return nil
-	case r.scan.Warn == nil:
+	case !r.scan.MaySkip:
 		return errors.New(reason)
 	}
 	r.warned = true
@@ -67,16 +68,44 @@ func (r *sourceRows) skip(reason string) error {
 	return nil
 }
 
-// warnOfMissing warns of a column that some input lacks, unless the query does not read it.
-func (r *sourceRows) warnOfMissing(field, reason string) {
-	if r.scan.Warn == nil || !slices.Contains(r.scan.Fields, ident.Name(field)) {
+// warnOfMissing warns of the fields that some input lacks, unless the scan does not read them.
+func (r *sourceRows) warnOfMissing(fields []string, reason string) {
+	if r.scan.Warn == nil {
+		return
+	}
+	var columns []string
+	readsAll := r.readsComputedColumn()
+	for _, field := range r.route.Relay.Schema.Fields() {
+		isRead := readsAll || slices.Contains(r.scan.Fields, field.Name)
+		if isRead && slices.Contains(fields, string(field.Name)) {
+			columns = append(columns, "column `"+field.External()+"`")
+		}
+	}
+	if len(columns) == 0 {
 		return
 	}
 	table := string(r.scan.Relation)
 	r.scan.Warn(fault.Warning{
 		Code: fault.SQLMissingColumn, Relation: table,
-		Message: "TABLE " + table + ", column " + field + ": " + reason,
+		Message: "TABLE " + table + ", " + strings.Join(columns, " and ") + ": " + reason,
 	})
+}
+
+// readsComputedColumn reports whether the scan reads a column that may depend on any other.
+func (r *sourceRows) readsComputedColumn() bool {
+	table, ok := r.snapshot.definitions.graph.Catalog().Relation(r.scan.Relation).(*ast.CreateTable)
+	if !ok {
+		return false
+	}
+	for _, field := range r.route.Relay.Schema.Fields() {
+		computes := func(c ast.TableColumn) bool {
+			return c.Computed != nil && strings.EqualFold(c.Name.Text, field.External())
+		}
+		if slices.Contains(r.scan.Fields, field.Name) && slices.ContainsFunc(table.Columns, computes) {
+			return true
+		}
+	}
+	return false
 }
 
 // explain turns an error of the reader into that of the query.

@@ -64,9 +64,17 @@ func TestLimitStopsReadingTheSource(t *testing.T) {
 func TestQueryWarnsOfAMissingColumn(t *testing.T) {
 	s := open(t, "")
 	s.Write("city=oslo/a.csv", "id,amount\n1,5\nbad,6\n")
-	s.Do("CREATE TABLE t (id BIGINT, price BIGINT, city VARCHAR) FROM FILE '*/*.csv' DECODE CSV")
-	warnings := fmt.Sprint(s.Do("FROM t").Warnings)
-	nodes.Contains(t, warnings, "sql.missing_column", "column price", "check its spelling", "the query has skipped")
+	const columns = ` (id BIGINT, price BIGINT, "Net Price" BIGINT, city VARCHAR, twice BIGINT AS 2 * price)`
+	s.Do("CREATE TABLE t" + columns + " FROM FILE '*/*.csv' DECODE CSV")
+	s.Do("CREATE TABLE lenient" + columns + " FROM FILE '*/*.csv' DECODE CSV ON MESSAGE ERROR IGNORE")
+	s.Do("CREATE TABLE copied (price BIGINT)")
+	for statement, want := range map[string][]string{
+		"FROM t":              {"`price` and column `Net Price`", "check its spelling", "the query has skipped"},
+		"SELECT twice FROM t": {"sql.missing_column", "`price`"},
+		"INSERT INTO copied SELECT price FROM lenient": {"sql.missing_column", "`price`:"},
+	} {
+		nodes.Contains(t, fmt.Sprint(s.Do(statement).Warnings), want...)
+	}
 
 	// The directory supplies the city.
 	if warnings := fmt.Sprint(s.Do("SELECT id, city FROM t").Warnings); strings.Contains(warnings, "sql.missing_column") {
