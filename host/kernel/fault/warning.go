@@ -20,8 +20,11 @@ func SameWarnings(a, b []Warning) bool {
 	return len(a) == len(b) && !slices.ContainsFunc(a, func(w Warning) bool { return !w.In(b) })
 }
 
-// In reports whether a list has a warning with the same code and relation. Messages are not compared,
-// because their counts change with every loss.
+// In reports whether a list has a warning with the same code and relation. Messages are compared only if they
+// name a column, because the counts in the others change with every loss.
 func (w Warning) In(list []Warning) bool {
-	return slices.ContainsFunc(list, func(other Warning) bool { return other.Code == w.Code && other.Relation == w.Relation })
+	return slices.ContainsFunc(list, func(other Warning) bool {
+		sameColumn := w.Code != SQLMissingColumn || other.Message == w.Message
+		return other.Code == w.Code && other.Relation == w.Relation && sameColumn
+	})
 }

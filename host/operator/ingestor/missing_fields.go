@@ -23,7 +23,7 @@ func (g *group) reportMissingFields(decoder codec.Decoder, supplied []directoryF
 	if !ok {
 		return
 	}
-	const reason = "the header or writer's schema of some input lacks it, so it is null there; check its spelling"
+	const reason = "the CSV header or Avro schema of some input lacks it, so it is null there; check its spelling"
 	var missing []string
 	for _, name := range d.MissingFields() {
 		field := strings.TrimPrefix(name, "field ")

@@ -42,5 +42,6 @@ func (s *session) replyToAnalyze(ctx context.Context, r Request) (control.Outcom
 	if err != nil {
 		return control.Outcome{}, err
 	}
+	p.warningsChanged = r.warn
 	return p.analyze(ctx, query.Call{Arguments: arguments})
 }

@@ -18,8 +18,8 @@ import (
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/expr"
 	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
-	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/operator/ingestor"
 	"github.com/nervix-go/nervix/host/operator/runtime"
 	"github.com/nervix-go/nervix/host/query"
@@ -68,44 +68,33 @@ func (r *sourceRows) skip(reason string) error {
 	return nil
 }
 
-// warnOfMissing warns of the fields that some input lacks, unless the scan does not read them.
+// warnOfMissing warns of each field that some input lacks, unless the scan does not depend on it.
 func (r *sourceRows) warnOfMissing(fields []string, reason string) {
 	if r.scan.Warn == nil {
 		return
 	}
-	var columns []string
-	readsAll := r.readsComputedColumn()
+	table := string(r.scan.Relation)
 	for _, field := range r.route.Relay.Schema.Fields() {
-		isRead := readsAll || slices.Contains(r.scan.Fields, field.Name)
-		if isRead && slices.Contains(fields, string(field.Name)) {
-			columns = append(columns, "column `"+field.External()+"`")
+		if slices.Contains(fields, string(field.Name)) && r.dependsOn(field.Name) {
+			r.scan.Warn(fault.Warning{
+				Code: fault.SQLMissingColumn, Relation: table,
+				Message: "TABLE " + table + ", column `" + field.External() + "`: " + reason,
+			})
 		}
 	}
-	if len(columns) == 0 {
-		return
-	}
-	table := string(r.scan.Relation)
-	r.scan.Warn(fault.Warning{
-		Code: fault.SQLMissingColumn, Relation: table,
-		Message: "TABLE " + table + ", " + strings.Join(columns, " and ") + ": " + reason,
-	})
 }
 
-// readsComputedColumn reports whether the scan reads a column that may depend on any other.
-func (r *sourceRows) readsComputedColumn() bool {
-	table, ok := r.snapshot.definitions.graph.Catalog().Relation(r.scan.Relation).(*ast.CreateTable)
-	if !ok {
-		return false
+// dependsOn reports whether the scan reads a column, or one that is computed from it.
+func (r *sourceRows) dependsOn(column ident.Name) bool {
+	isColumn := func(path string) bool {
+		_, name, _ := strings.Cut(path, ".")
+		return name == string(column)
 	}
-	for _, field := range r.route.Relay.Schema.Fields() {
-		computes := func(c ast.TableColumn) bool {
-			return c.Computed != nil && strings.EqualFold(c.Name.Text, field.External())
-		}
-		if slices.Contains(r.scan.Fields, field.Name) && slices.ContainsFunc(table.Columns, computes) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(r.scan.Fields, func(read ident.Name) bool {
+		field, _ := r.route.Relay.Schema.Index(read)
+		paths := slices.Concat(r.route.Construct.Only(field).ReadsOf()...)
+		return read == column || slices.ContainsFunc(paths, isColumn)
+	})
 }
 
 // explain turns an error of the reader into that of the query.
@@ -121,7 +110,7 @@ func (r *sourceRows) explain(ctx context.Context, err error) error {
 		reason = cmp.Or(refusal.Detail, reason)
 	}
 	return query.NewError(fault.QuerySource, "cannot read the source of `"+string(r.scan.Relation)+"`: "+reason,
-		"a query reads the source as it is now, even with FOLLOW; fix the cause, or select from a MATERIALIZED VIEW")
+		"a query reads the source as it is now, even with FOLLOW; a MATERIALIZED VIEW keeps the rows that it has read")
 }
 
 func (r *sourceRows) Next(ctx context.Context) (arrow.RecordBatch, error) {

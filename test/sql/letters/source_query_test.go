@@ -64,20 +64,22 @@ func TestLimitStopsReadingTheSource(t *testing.T) {
 func TestQueryWarnsOfAMissingColumn(t *testing.T) {
 	s := open(t, "")
 	s.Write("city=oslo/a.csv", "id,amount\n1,5\nbad,6\n")
-	const columns = ` (id BIGINT, price BIGINT, "Net Price" BIGINT, city VARCHAR, twice BIGINT AS 2 * price)`
+	const columns = ` (id BIGINT, price BIGINT, "Net Price" BIGINT, city VARCHAR, twice BIGINT AS 2 * price, next AS id + 1)`
 	s.Do("CREATE TABLE t" + columns + " FROM FILE '*/*.csv' DECODE CSV")
 	s.Do("CREATE TABLE lenient" + columns + " FROM FILE '*/*.csv' DECODE CSV ON MESSAGE ERROR IGNORE")
 	s.Do("CREATE TABLE copied (price BIGINT)")
 	for statement, want := range map[string][]string{
-		"FROM t":              {"`price` and column `Net Price`", "check its spelling", "the query has skipped"},
-		"SELECT twice FROM t": {"sql.missing_column", "`price`"},
-		"INSERT INTO copied SELECT price FROM lenient": {"sql.missing_column", "`price`:"},
+		"FROM t":                              {"`price`", "`Net Price`", "check its spelling", "the query has skipped"},
+		"SELECT twice FROM t":                 {"sql.missing_column", "`price`"},
+		"EXPLAIN ANALYZE SELECT price FROM t": {"sql.missing_column", "`price`"},
+		`SELECT a.price, b."Net Price" FROM t a JOIN t b USING (id)`: {"`price`", "`Net Price`"},
+		"INSERT INTO copied SELECT price FROM lenient":               {"sql.missing_column", "`price`:"},
 	} {
 		nodes.Contains(t, fmt.Sprint(s.Do(statement).Warnings), want...)
 	}
 
 	// The directory supplies the city.
-	if warnings := fmt.Sprint(s.Do("SELECT id, city FROM t").Warnings); strings.Contains(warnings, "sql.missing_column") {
+	if warnings := fmt.Sprint(s.Do("SELECT id, city, next FROM t").Warnings); strings.Contains(warnings, "sql.missing_column") {
 		t.Errorf("a query of the other columns has the warnings %s", warnings)
 	}
 }
