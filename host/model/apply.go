@@ -69,8 +69,8 @@ func (c *candidate) create(i int, def ast.Definition) (existed bool, notice stri
 		if !head.IfNotExists {
 			d := fault.At(fault.StageResolve, fault.ObjectExists, head.Name.Span, object(c.now.Declared(ref))+" exists already",
 				fault.Lookup(fault.ObjectExists).Hint)
-			if ref.Kind == ident.KindView {
-				d.Hint = "to change its query, use CREATE OR REPLACE VIEW; otherwise " + d.Hint
+			if view, ok := c.now.Find(ref).(*ast.CreateView); ok {
+				d.Hint = "to change its query, use " + view.ReplaceCommand() + "; otherwise " + d.Hint
 			}
 			d.Related = []ident.Ref{ref}
 			c.atChange(i, d)
@@ -121,8 +121,15 @@ func (c *candidate) remove(i int, ref ident.Ref) {
 // unknownTarget reports that an ALTER or DROP names nothing.
 func (c *candidate) unknownTarget(i int, ref ident.Ref, span fault.Span) {
 	hint := c.nearest(ref)
-	if _, isView := c.now.Relation(ref.Name).(*ast.CreateView); isView && ref.Kind == ident.KindTable {
-		hint = string(ref.Name) + " is a view; change its query with CREATE OR REPLACE VIEW"
+	switch other := c.now.Relation(ref.Name).(type) {
+	case *ast.CreateView:
+		if ref.Kind == ident.KindTable {
+			hint = string(ref.Name) + " is a view; change its query with " + other.ReplaceCommand()
+		}
+	case *ast.CreateTable:
+		if ref.Kind == ident.KindView {
+			hint = string(ref.Name) + " is a table; write TABLE instead of VIEW"
+		}
 	}
 	c.atChange(i, fault.At(fault.StageResolve, fault.ObjectUnknown, span, "there is no "+object(ref)+" in domain "+string(c.domain), hint))
 }

@@ -358,7 +358,7 @@ func replayObstacle(definitions catalog.Catalog, owner ast.Definition) (reason, 
 	table, ok := owner.(*ast.CreateTable)
 	switch {
 	case !ok:
-		return "they hold rows from inside a query", "correct the view with CREATE OR REPLACE VIEW"
+		return "they hold rows from inside a query", "correct the view with CREATE OR REPLACE"
 	case len(table.Key) > 0:
 		return "they could overwrite newer rows of their keys", "write the corrected record to the source"
 	case table.Source.Form == ast.ClientRows,

@@ -101,7 +101,7 @@ func (c *candidate) describeTable(table *ast.CreateTable) (*descriptor.SourceTab
 	}
 	if err != nil {
 		return nil, infer.SourceError(span, "the columns of the source cannot be read: "+err.Error(),
-			"LIKE SOURCE connects when the table is created; fix the cause, or declare the columns")
+			"LIKE SOURCE connects when the table is created; fix the cause, or declare the columns if it is only unavailable")
 	}
 	source := found.Tables[0]
 	if sampled {

@@ -151,7 +151,11 @@ func (p *Plan) checkAbsent(l *layout) codec.Reject {
 			}
 		}
 		if !f.optional {
-			return codec.Reject{Reason: codec.Missing, Text: missing + "; declare the field OPTIONAL if it may be absent" +
+			advice := "; declare the field OPTIONAL if it may be absent"
+			if p.inline {
+				advice = "; check its spelling, or let it be null if it may be absent"
+			}
+			return codec.Reject{Reason: codec.Missing, Text: missing + advice +
 				p.advise("COLUMN 'name' if it has another name, or SKIP ROWS n if this is a title row")}
 		}
 	}

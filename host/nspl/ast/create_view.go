@@ -154,6 +154,15 @@ type CreateView struct {
 	OrReplace, AcceptLoss bool `shape:"-"`
 }
 
+// ReplaceCommand returns the first words of a statement that changes only the view's query. Without
+// MATERIALIZED, the view might stop storing its rows.
+func (v *CreateView) ReplaceCommand() string {
+	if v.Materialized {
+		return "CREATE OR REPLACE MATERIALIZED VIEW"
+	}
+	return "CREATE OR REPLACE VIEW"
+}
+
 // QueryStatement is a query that stands alone. A server answers it from the rows of a view.
 type QueryStatement struct {
 	Node

@@ -67,7 +67,7 @@ func (p *parser) alter(kind ident.Kind, start int) ast.Statement {
 	case ident.KindTable:
 		p.noteAll(notes{"AS DROP ALTER COLUMN FROM": "ALTER TABLE keeps the source and the existing columns; " + replaceHint})
 	case ident.KindView:
-		p.noteAll(notes{"AS ADD DROP ALTER COLUMN FROM": "to change the query, use CREATE OR REPLACE VIEW"})
+		p.noteAll(notes{"AS ADD DROP ALTER COLUMN FROM": "to change the query, repeat its definition with CREATE OR REPLACE"})
 	case ident.KindWindow:
 		p.noteAll(notes{"WIDTH STEP SESSION GAP": "ALTER cannot change the shape of a window; " + replaceHint})
 	case ident.KindCorrelator:

@@ -54,7 +54,8 @@ var unsupportedAlterations = unsupportedPhrases{
 	{[]string{"ADD CONSTRAINT", "ADD PRIMARY KEY", "ADD FOREIGN KEY", "ADD UNIQUE", "ADD CHECK", "DROP CONSTRAINT"},
 		"declare constraints in CREATE TABLE, or " + tableCommandHint},
 	{[]string{"DROP COLUMN", "ALTER COLUMN", "RENAME COLUMN"},
-		"create a new table and fill it with INSERT .. SELECT, or " + tableCommandHint},
+		"replace a view, or DROP and CREATE a table with FROM; for another table, " +
+			"create a new one and fill it with INSERT .. SELECT, or " + tableCommandHint},
 	{[]string{"OWNER TO"}, "privileges apply to a whole database; use GRANT .. ON DOMAIN"},
 	{[]string{"SET SCHEMA"}, "write RENAME TO schema.name"},
 }

@@ -173,7 +173,7 @@ func (s *session) queueTableChange(ctx context.Context, c *ast.ChangeTable) erro
 	}
 	def := draft.Catalog.Relation(s.namesIn(draft.Catalog).Find(string(c.Name.Name)))
 	table := ast.AsWritableTable(def)
-	_, isView := def.(*ast.CreateView)
+	view, isView := def.(*ast.CreateView)
 	switch {
 	case def == nil && c.IfExists:
 		return nil
@@ -181,10 +181,10 @@ func (s *session) queueTableChange(ctx context.Context, c *ast.ChangeTable) erro
 		return ddl.UnknownRelation(string(c.Name.Name), c.Name.Span)
 	case isView:
 		return query.NewError(fault.SQLUnsupported, "a view has no unique indexes, constraints or columns of its own to change",
-			"use CREATE INDEX without UNIQUE, or change its query with CREATE OR REPLACE VIEW")
+			"use CREATE INDEX without UNIQUE, or change its query with "+view.ReplaceCommand())
 	case table == nil:
 		return query.NewError(fault.SQLUnsupported, "this change is supported only on a table without FROM",
-			"DROP and CREATE it in one transaction, or use nervix apply")
+			"to change its columns, DROP and CREATE it in one transaction, or use nervix apply; it cannot have UNIQUE")
 	}
 	rewrite := draft.NewRewrite(table)
 	for _, change := range c.Changes {

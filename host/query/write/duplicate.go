@@ -31,7 +31,7 @@ func (x *execution) errDuplicateValue(number int, values []arrow.Array, row int)
 	message := x.describeDuplicate(definition.ColumnIndexes(u.Columns), values, row)
 	return query.NewError(fault.WriteDuplicate,
 		fmt.Sprintf("%s, which violates the unique constraint %q", message, definition.UniqueName(u)),
-		"use another value, or INSERT with ON CONFLICT")
+		"make the values distinct, or INSERT with ON CONFLICT")
 }
 
 // describeDuplicate names the columns of a key, its values unless they are sensitive, and the line of a COPY.

@@ -167,6 +167,7 @@ func (b *Binder) rejectUnknownRelation(name ast.SQLName) {
 		b.FailAt(name.Span, fault.DomainUnselected, "no domain is selected", "")
 	case !adHoc.Postgres:
 		b.FailAt(name.Span, fault.ResolveUnknown,
-			"there is no view `"+string(objectName(name))+"` in domain "+string(adHoc.Domain), "LIST VIEWS shows its views")
+			"there is no view `"+string(objectName(name))+"` in domain "+string(adHoc.Domain),
+			"LIST TABLES and LIST VIEWS show what it has")
 	}
 }
