@@ -51,9 +51,12 @@ func TestViewsOfWideRowsLag(t *testing.T) {
 		f.Script("DROP VIEW pairs", "DELETE FROM orders")
 	}
 
-	// These rows are narrow until a later view widens them.
-	for input, orders := range map[string]int{"orders o": 60000, "orders o, documents d": 2000} {
-		f.Script("CREATE MATERIALIZED VIEW narrow AS SELECT o.id, md5(o.id::TEXT) AS digest FROM "+input,
+	// These rows are narrow until a later view widens them. They all differ, because equal ones are widened once.
+	for query, orders := range map[string]int{
+		"SELECT id, md5(id::TEXT) AS digest FROM orders":                                  60000,
+		"SELECT o.id, md5((o.id * 30 + d.id)::TEXT) AS digest FROM orders o, documents d": 2000,
+	} {
+		f.Script("CREATE MATERIALIZED VIEW narrow AS "+query,
 			"CREATE MATERIALIZED VIEW wide AS SELECT id, repeat(digest, 1000) AS body FROM narrow", "SELECT * FROM wide",
 			fmt.Sprintf("INSERT INTO orders SELECT i FROM range(%d) r(i)", orders))
 		nodes.Equal(t, f.view("(SELECT status FROM nervix.relations WHERE name = 'wide')"), "status=lagging")
