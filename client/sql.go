@@ -17,7 +17,8 @@ import (
 // type that [json.Marshal] accepts, or of a type such as sql.NullString. Bytes must be a []byte.
 // See also [Decimal], [Double], [Date], [TimeOfDay] and [Interval].
 //
-// A write takes effect at most once. After [ErrUncertain], read the rows to learn whether it did. If the
+// A write takes effect at most once. After [ErrUncertain] it may still do so, even after a query has
+// missed its rows. Repeat it only if that is harmless, as when it inserts a unique key. If the
 // statement fails, the error is [ErrRefused] with the node's [Code]. [Client.Execute] also returns the
 // warnings about what a write has read.
 func (c *Client) Exec(ctx context.Context, domain, statement string, arguments ...any) (int64, error) {

@@ -37,7 +37,8 @@ for later statements. A transaction that is still open at the end is rolled back
 REVERT, USE or CREATE DOMAIN. Consecutive definition changes are atomic, but a failed START does not
 undo the changes before it.
 
-After exit code 3, the outcome is unknown. For a write, read the rows to find out. Resend any other
+After exit code 3, the outcome is unknown. A write may still appear after you have read the rows,
+so repeat it only if that is harmless, as when it inserts a unique key. Resend any other
 statement within 15 minutes, with the same domain and the printed --reference; it takes effect only once.
 
 Every flag has an environment variable: NERVIX_DOMAIN sets --domain, and NERVIX_BACKUP_EVERY sets

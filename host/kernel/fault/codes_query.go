@@ -118,7 +118,7 @@ func queryCodes() []Entry {
 			"run the transaction again"},
 		{WriteUncertain, ClassExternal, RetryNever,
 			"COMMIT was interrupted. The transaction applies wholly or not at all.",
-			"read the rows to find out whether it committed"},
+			"it may still appear; repeat it only if that is harmless, as when it inserts a unique key"},
 		{WriteRepeated, ClassUser, RetryNever,
 			"A write has a reference, or comes from an older client that might send it twice.",
 			"send the write without a reference, from a client of this release"},
