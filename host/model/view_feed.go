@@ -24,8 +24,8 @@ type ViewFeed struct {
 	// Readers is ordered by serial.
 	Readers []FeedReader
 	// UsedColumns has, by serial, the indexes of the Columns that a reader depends on. A reader without
-	// an entry needs every change. It is not part of the fingerprint: a view that begins to use another
-	// column gets a new serial.
+	// an entry needs every change. It is not part of the fingerprint, which the previous release must
+	// compute alike; see SameFeedFilter.
 	UsedColumns map[int][]int
 	// Times has the offset from the event time, in nanoseconds, for the indexes of Columns that bound it.
 	Times map[int]int64
@@ -40,9 +40,20 @@ type feedUses map[ast.Definition]feedUse
 
 type feedUse struct {
 	FeedReader
-	generated bool
+	generated, mayFail bool
 	// fields is nil if the operator may depend on any field.
 	fields []ident.Name
+}
+
+// SameFeedFilter reports whether two plans send each update to the same readers of their feeds.
+func SameFeedFilter(a, b *Node) bool {
+	usedColumns := func(n *Node) map[int][]int {
+		if table := PlanOf[ResultTable](n); table != nil && table.Feed != nil {
+			return table.Feed.UsedColumns
+		}
+		return nil
+	}
+	return maps.EqualFunc(usedColumns(a), usedColumns(b), slices.Equal)
 }
 
 // FeedReader stands for the views and emitters that began to read a feed in one change.
@@ -80,7 +91,7 @@ func (n *node) feedUses(relay ident.Ref) feedUses {
 }
 
 func feedUseOf(reader ast.Definition) feedUse {
-	use := feedUse{generated: ast.IsGenerated(reader)}
+	use := feedUse{generated: ast.IsGenerated(reader), mayFail: sqlparts.MayFailRows(reader)}
 	use.Serial = sqlparts.ReaderSerial(reader)
 	use.Retired = use.generated && reader.Head().Generated.Retired
 	if fields, known := sqlparts.FieldsReadBy(reader); known {
@@ -107,12 +118,14 @@ func (uses feedUses) readers(emitters map[ident.Name]int) (readers []FeedReader)
 }
 
 // usedColumns returns ViewFeed.UsedColumns for the feed of a result table.
-func (uses feedUses) usedColumns(columns []types.Field) map[int][]int {
+func (uses feedUses) usedColumns(definitions catalog.Catalog, columns []types.Field) map[int][]int {
 	used := make(map[int][]int, len(uses))
-	for _, use := range uses {
+	for reader, use := range uses {
+		// A dead letter has the whole row, and only the retraction of an equal row removes it.
+		usesAll := use.fields == nil || use.mayFail && sendsLetters(definitions, reader)
 		indexes := used[use.Serial]
 		for i, column := range columns {
-			if (use.fields == nil || slices.Contains(use.fields, column.Name)) && !slices.Contains(indexes, i) {
+			if (usesAll || slices.Contains(use.fields, column.Name)) && !slices.Contains(indexes, i) {
 				indexes = append(indexes, i)
 			}
 		}
@@ -121,6 +134,12 @@ func (uses feedUses) usedColumns(columns []types.Field) map[int][]int {
 	}
 	maps.DeleteFunc(used, func(_ int, indexes []int) bool { return len(indexes) == len(columns) })
 	return used
+}
+
+// sendsLetters reports whether the failed rows of a view's operator become dead letters.
+func sendsLetters(definitions catalog.Catalog, operator ast.Definition) bool {
+	policy, _ := errorPolicy(definitions, operator, 0)
+	return policy == ast.PolicySendTo
 }
 
 // feedColumns returns the fields of an operator's result without those that describe a change.
@@ -162,7 +181,7 @@ func (n *node) planFeed(plan *Relational) {
 		feed.Readers = feed.uses.readers(sqlparts.FeedOf(def).Emitters)
 	}
 	if n.b.c.whole && feed.Weighted && def.DefKind() == ident.KindResultTable {
-		feed.UsedColumns = feed.uses.usedColumns(feed.Columns)
+		feed.UsedColumns = feed.uses.usedColumns(definitions, feed.Columns)
 	}
 	plan.Feed = feed
 	plan.Routes[route].Addressed = true

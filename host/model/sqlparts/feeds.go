@@ -91,26 +91,41 @@ func ReaderSerial(reader ast.Definition) (serial int) {
 }
 
 // FieldsReadBy returns the names of the fields that the reader of a feed uses. ok is false if it may
-// depend on any field. That includes a reader with an expression that can fail, because a failed row
-// is matched with its retraction by all its values.
+// depend on any field.
 func FieldsReadBy(reader ast.Definition) (fields map[ident.Name]bool, ok bool) {
 	def, ok := reader.(*ast.CreateProcessor)
 	if !ok || !ast.IsGenerated(def) || len(def.Dependencies) > 0 {
 		return nil, false
 	}
 	fields = make(map[ident.Name]bool)
-	visit := func(x ast.Expr) bool {
+	walkExpressions(def, func(x ast.Expr) {
 		if path, isPath := x.(*ast.Path); isPath {
 			fields[path.Field.Name] = true
 		}
-		ok = ok && neverFails(x)
-		return ok
-	}
-	ast.Walk(def.Filter, visit)
-	ast.WalkClause(&def.Inputs, visit)
-	ast.WalkClause(&def.Routes, visit)
+	})
 	inherits := slices.ContainsFunc(def.Routes, func(r ast.Route) bool { return r.Construct.Inherit != nil })
-	return fields, ok && !inherits
+	return fields, !inherits
+}
+
+// MayFailRows reports whether the reader of a feed has an expression that is not known to succeed.
+func MayFailRows(reader ast.Definition) (mayFail bool) {
+	def, ok := reader.(*ast.CreateProcessor)
+	if !ok {
+		return true
+	}
+	walkExpressions(def, func(x ast.Expr) { mayFail = mayFail || !neverFails(x) })
+	return mayFail
+}
+
+// walkExpressions visits each part of the expressions of a processor.
+func walkExpressions(def *ast.CreateProcessor, visit func(ast.Expr)) {
+	descend := func(x ast.Expr) bool {
+		visit(x)
+		return true
+	}
+	ast.Walk(def.Filter, descend)
+	ast.WalkClause(&def.Inputs, descend)
+	ast.WalkClause(&def.Routes, descend)
 }
 
 // neverFails reports whether an operation is known to succeed for all values of its operands.

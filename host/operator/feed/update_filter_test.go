@@ -56,17 +56,20 @@ func TestUpdateReachesAffectedReadersOnce(t *testing.T) {
 func TestUpdateOfUnusedColumnIsNotSent(t *testing.T) {
 	w := nodetest.New(t, "CREATE SCHEMA s (n I64)", 1)
 	defer w.Close()
-	for query, sent := range map[string]bool{
-		"SELECT x.k FROM t x JOIN t y ON x.a = y.k WHERE y.a > 0": false,
-		"SELECT count(*) AS n FROM t":                             false,
-		"SELECT x.k FROM t x JOIN t y ON x.a = y.b":               true,
-		"SELECT k FROM t WHERE b IS NOT NULL":                     true,
-		"SELECT k, a * 2 AS may_overflow FROM t":                  true,
-		"SELECT k, -a AS may_overflow FROM t":                     true,
-		"SELECT k, abs(a) AS may_overflow FROM t":                 true,
-		"SELECT k, a::TINYINT AS may_overflow FROM t":             true,
+	const letters = "ON MESSAGE ERROR SEND TO letters "
+	for view, sent := range map[string]bool{
+		"AS SELECT x.k FROM t x JOIN t y ON x.a = y.k WHERE y.a > 0": false,
+		"AS SELECT count(*) AS n FROM t":                             false,
+		"AS SELECT x.k FROM t x JOIN t y ON x.a = y.b":               true,
+		"AS SELECT k FROM t WHERE b IS NOT NULL":                     true,
+		"AS SELECT sum(a * 2) AS may_overflow FROM t":                false,
+		letters + "AS SELECT k FROM t WHERE a > 0":                   false,
+		letters + "AS SELECT k, a * 2 AS may_overflow FROM t":        true,
+		letters + "AS SELECT k, -a AS may_overflow FROM t":           true,
+		letters + "AS SELECT k, abs(a) AS may_overflow FROM t":       true,
+		letters + "AS SELECT k, a::TINYINT AS may_overflow FROM t":   true,
 	} {
-		script := "CREATE TABLE t (k BIGINT PRIMARY KEY, a BIGINT, b BIGINT); CREATE VIEW v AS " + query + ";"
+		script := "CREATE TABLE t (k BIGINT PRIMARY KEY, a BIGINT, b BIGINT); CREATE VIEW v " + view + ";"
 		change, errs := model.Check("test", nil, nspltest.Parse[ast.Statement](t, script), model.CompileSQL(sql.Compiler()))
 		require.Equal(t, len(errs), 0)
 		state, err := keyed.Load(keyed.Config{Layouts: make([]keyed.Layout, tableFeed+1)})
@@ -81,7 +84,7 @@ func TestUpdateOfUnusedColumnIsNotSent(t *testing.T) {
 		f.Flush(s)
 		require.NoError(t, s.Err)
 		if rows := s.Results[0].Rows; rows > 1 != sent {
-			t.Errorf("%s gets %d rows", query, rows)
+			t.Errorf("%s gets %d rows", view, rows)
 		}
 		for _, column := range s.Results[0].Columns[expr.RecordInput] {
 			column.Release()

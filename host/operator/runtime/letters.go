@@ -13,6 +13,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/flow/lanes"
 	"github.com/nervix-go/nervix/host/kernel/batch"
+	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
@@ -62,7 +63,7 @@ func (x *Letter) appendTo(b *array.RecordBuilder) {
 func (f *Faults) sendLetters(l *lanes.Lane, failures []Failure, src Source, answers Answers) {
 	b := array.NewRecordBuilder(f.Outlet.route.Alloc, f.Outlet.route.Schema)
 	defer b.Release()
-	rows := f.failedRows(src)
+	rows := f.failedRows(src, nil)
 	records := make([]int, len(failures))
 	for i, failure := range failures {
 		letter := Letter{Sequence: NoSequence}
@@ -99,7 +100,8 @@ type NamedColumns struct {
 }
 
 // failedRows names the columns of src as the query does. It omits those that only the engine needs.
-func (f *Faults) failedRows(src Source) (rows namedRows) {
+// If selected is not nil, it also omits the fields that are not in it.
+func (f *Faults) failedRows(src Source, selected map[ident.Name]bool) (rows namedRows) {
 	parts := src.Rows
 	if parts == nil && f.Input != nil {
 		parts = []NamedColumns{{f.Input, src.Input}}
@@ -113,7 +115,7 @@ func (f *Faults) failedRows(src Source) (rows namedRows) {
 			case field.Name == ast.WeightField && f.Definition != nil:
 				rows.weights, _ = part.Columns[c].(*array.Int64)
 				continue
-			case field.Name == ast.ReadersField:
+			case field.Name == ast.ReadersField, selected != nil && !selected[field.Name]:
 				continue
 			case private && !slices.Contains(rows.names, withoutNumber(name)):
 				name = withoutNumber(name)

@@ -11,6 +11,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/lineage"
 	"github.com/nervix-go/nervix/host/kernel/loss"
+	"github.com/nervix-go/nervix/host/model/sqlparts"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
@@ -27,11 +28,21 @@ func (f *Faults) WeightedRows(src Source) *WeightedRows {
 	if ast.OwnerOf(f.Definition).Kind != ident.KindView {
 		return nil
 	}
-	named := f.failedRows(src)
+	named := f.failedRows(src, f.identifyingFields())
 	if named.weights == nil {
 		return nil
 	}
 	return &WeightedRows{named: named}
+}
+
+// identifyingFields returns the fields by which a failed row is matched with its retraction, or nil for all.
+// The reader of a feed does not get the updates of the fields that it leaves unused, so those may differ.
+func (f *Faults) identifyingFields() map[ident.Name]bool {
+	fields, known := sqlparts.FieldsReadBy(f.Definition)
+	if !known || sqlparts.ReaderSerial(f.Definition) == 0 {
+		return nil
+	}
+	return fields
 }
 
 // Weight returns the weight of a row.
