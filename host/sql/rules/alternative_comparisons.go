@@ -116,7 +116,8 @@ func findComparisons(root plan.Node, outputs []*plan.Column) *comparisonUses {
 }
 
 func (u *comparisonUses) collect(e *plan.Expr, needed outcomes) {
-	_, isComparison := e.Op.Negate()
+	_, hasOpposite := e.Op.Negate()
+	isComparison := hasOpposite || e.Op == plan.OpNotDistinct
 	switch {
 	case isComparison && !e.Args[0].Is(types.Bool):
 		earlier, seen := u.outcomes[e]
@@ -201,9 +202,11 @@ func (l *lookup) split(comparison *plan.Expr) (operand *plan.Expr, op plan.Op, b
 // isPossible reports whether all comparisons can be looked up, and have a bound that changes.
 func (l *lookup) isPossible() bool {
 	for _, comparison := range l.comparisons {
-		operand, _, bound, ok := l.split(comparison)
+		operand, op, bound, ok := l.split(comparison)
 		switch {
 		case !ok, !operand.Type.IsScalar(), operand.Is(types.Bytes):
+			return false
+		case op == plan.OpNotDistinct && needsTrying(operand): // a failure would look like a null, which can match
 			return false
 		case bound.CanFail() && len(l.correlatedColumns()) > 0: // its join would not be sorted
 			return false
@@ -222,12 +225,16 @@ func (l *lookup) correlatedColumns() []*plan.Column {
 	return l.List(plan.OuterColumns(l.subquery).Intersect(l.Columns(l.input)))
 }
 
+// needsTrying reports whether an operand may fail, if only by overflow.
+func needsTrying(operand *plan.Expr) bool {
+	return operand.Contains(func(e *plan.Expr) bool { return e.Fallible || e.Op != plan.OpColumn && e.Op != plan.OpCast })
+}
+
 // shareInput adds the columns of l.tried to the input, and lets all joins read one copy of it.
 func (l *lookup) shareInput() {
-	mayFail := func(e *plan.Expr) bool { return e.Fallible || e.Op != plan.OpColumn && e.Op != plan.OpCast }
 	for _, comparison := range l.comparisons {
 		operand, _, _, _ := l.split(comparison)
-		if operand.Contains(mayFail) && l.tried[operand] == nil {
+		if needsTrying(operand) && l.tried[operand] == nil {
 			value := orNullOnError(operand)
 			l.tried[operand] = l.NewColumn("operand", value.Type)
 			l.input = define(l.input, l.tried[operand], value)

@@ -41,6 +41,7 @@ var List = []Rule{
 	{Name: "grouping_sets", rewrite: eachNode(expandGroupingSets)},
 	{Name: "set_operations", rewrite: eachNode(countSetOperands)},
 	{Name: "semi_joins", rewrite: eachNode(findSemiJoin)},
+	{Name: "quantified_comparisons", rewrite: eachNode(splitQuantifiedComparison), Optional: true, viewsOnly: true},
 	{Name: "alternative_comparisons", rewrite: joinAlternativeComparisons, Optional: true, viewsOnly: true},
 	{Name: "subqueries", rewrite: eachNode(joinSubquery)},
 	{Name: "decorrelate", rewrite: eachNode(decorrelate)},
@@ -58,6 +59,7 @@ var List = []Rule{
 	// Plans are shared before their columns are pruned, which would make equal ones differ.
 	{Name: "top_n", rewrite: eachNode(findTopN)},
 	{Name: "partition_aggregates", rewrite: eachNode(groupWholePartitions), Optional: true, AddsAggregates: true},
+	{Name: "partition_comparisons", rewrite: eachNode(joinByPartitionComparison), Optional: true, viewsOnly: true},
 	{Name: "share_subplans", rewrite: shareSubplans, Optional: true},
 	{Name: "prune_columns", rewrite: pruneColumns},
 	{Name: "single_row_joins", rewrite: filterBySingleRows, Optional: true},

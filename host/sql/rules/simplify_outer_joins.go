@@ -95,12 +95,21 @@ func nullifiers(e *plan.Expr) (columns plan.ColumnSet) {
 	switch e.Op {
 	case plan.OpColumn:
 		return plan.SetOf(e.Column)
+	case plan.OpCase:
+		if e.Strict {
+			return requiredBy(e.Args[0])
+		}
+	case plan.OpCall:
+		if !e.Strict { // it may return a value for null
+			break
+		}
+		fallthrough
 	case plan.OpEq, plan.OpNe, plan.OpLt, plan.OpLe, plan.OpGt, plan.OpGe, plan.OpIn, plan.OpNot, plan.OpShift,
 		plan.OpAdd, plan.OpSub, plan.OpMul, plan.OpDiv, plan.OpMod, plan.OpNeg, plan.OpCast, plan.OpTryCast:
 		for _, arg := range e.Args {
 			columns = columns.Union(nullifiers(arg))
 		}
-	default: // a function may return a value for null
+	default:
 	}
 	return columns
 }

@@ -28,7 +28,8 @@ func filterBySingleRows(r *rewriter, root plan.Node) plan.Node {
 	for _, n := range slices.Backward(plan.Nodes(root)) {
 		if join, ok := n.(*plan.Join); ok {
 			onlyFilters := join.Type == ast.InnerJoin && r.Columns(join.Right).Intersect(readAbove).Empty()
-			filters[n] = onlyFilters && (isPlainJoin(join) && r.AtMostOneRow(join.Right) || r.comparesWithGroup(join))
+			readsOneRow := !join.AsOf && !join.Current && join.Within == 0 && r.AtMostOneRow(join.Right)
+			filters[n] = onlyFilters && (readsOneRow || r.comparesWithGroup(join))
 		}
 		readAbove = readAbove.WithReads(plan.Exprs(n)...)
 	}

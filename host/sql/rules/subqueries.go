@@ -109,7 +109,7 @@ func (r *rewriter) equalsAny(n *plan.Apply) (plan.Node, *plan.Expr) {
 		subquery, renamed := another()
 		hasNull := r.hasNull(renamed.expr(n.Values[0]))
 		rows = r.lateral(rows, r.aggregate(subquery, nil, hasNull), ast.InnerJoin)
-		return rows, threeValued(matched, comparesNull(n.Operands[0], hasNull))
+		return rows, threeValued(matched, comparesNull(n.Operands[0], plan.Read(hasNull.Result)))
 	}
 
 	// Several values are compared without a key. So each side contributes only its rows that have a null.
@@ -150,7 +150,8 @@ func (r *rewriter) comparesWithAny(n *plan.Apply) (plan.Node, *plan.Expr) {
 		summary.Calls = append(summary.Calls, extreme)
 		tests = append(tests, plan.Compare(n.Op, operand, plan.Read(extreme.Result)))
 	}
-	return r.lateral(n.Input, summary, ast.InnerJoin), threeValued(plan.Or(tests...), comparesNull(operand, hasNull))
+	result := threeValued(plan.Or(tests...), comparesNull(operand, plan.Read(hasNull.Result)))
+	return r.lateral(n.Input, summary, ast.InnerJoin), result
 }
 
 var decidingExtremes = map[plan.Op][]string{
@@ -165,9 +166,8 @@ func (r *rewriter) hasNull(value *plan.Expr) *plan.Call {
 }
 
 // comparesNull returns whether a comparison of the operand with some row involves a null.
-func comparesNull(operand *plan.Expr, hasNull *plan.Call) *plan.Expr {
-	flag := plan.Read(hasNull.Result)
-	return plan.Or(flag, plan.And(plan.IsNull(operand), plan.IsNotNull(flag)))
+func comparesNull(operand, hasNull *plan.Expr) *plan.Expr {
+	return plan.Or(hasNull, plan.And(plan.IsNull(operand), plan.IsNotNull(hasNull)))
 }
 
 func threeValued(isTrue, isNull *plan.Expr) *plan.Expr {

@@ -94,20 +94,31 @@ func (a aggregation) pgSignedSum() *plan.Expr {
 		return sum
 	}
 	allNegative := a.compute("bool_and", a.Function("signbit", a.written.Args[0]))
-	return plan.Case(allNegative, a.Operator("*", a.Function("abs", sum), plan.Integer(-1)), sum)
+	return a.nullWithoutSum(plan.Case(allNegative, a.Operator("*", a.Function("abs", sum), plan.Integer(-1)), sum))
 }
 
-func (a aggregation) pgSum() *plan.Expr {
+// pgPlainSum is pgSum without the check for an infinite result.
+func (a aggregation) pgPlainSum() *plan.Expr {
 	x := a.written.Args[0]
 	if x.Is(types.I64) {
 		x = a.pgCoerce(x, "numeric")
 	}
-	sum := a.compute("sum", x)
+	return a.compute("sum", x)
+}
+
+func (a aggregation) pgSum() *plan.Expr {
+	x, sum := a.written.Args[0], a.pgPlainSum()
 	if !x.Is(types.F64) {
 		return sum
 	}
 	overflows := plan.And(a.Function("isinf", sum), a.compute("bool_and", a.Function("isfinite", x)))
-	return a.pgFailIf(overflows, "the sum is outside the range of float8", sum)
+	return failingOnlyByOverflow(a.pgFailIf(overflows, "the sum is outside the range of float8", sum))
+}
+
+// failingOnlyByOverflow declares that no part of e needs a guard. Like that of `+`, its overflow is not
+// caused by ordinary data. A comparison with e can then become the condition of a sorted join.
+func failingOnlyByOverflow(e *plan.Expr) *plan.Expr {
+	return e.MapArgs(failingOnlyByOverflow).With(func(e *plan.Expr) { e.Fallible = false })
 }
 
 // pgDivisor returns the number of values minus some, or null unless that is positive.
@@ -122,10 +133,19 @@ func (a aggregation) pgAverage() *plan.Expr {
 		a.RejectInPostgres("the average of distinct or nullable random values", "select them in a subquery")
 	}
 	sum := a.pgSum()
+	var average *plan.Expr
 	if sum.Is(types.F64) || sum.Is(types.Interval) {
-		return a.Operator("/", sum, a.pgDivisor(0))
+		average = a.Operator("/", sum, a.pgDivisor(0))
+	} else {
+		average = pgQuotient(a.Builder, []*plan.Expr{sum, a.pgDivisor(0)})
 	}
-	return pgQuotient(a.Builder, []*plan.Expr{sum, a.pgDivisor(0)})
+	return a.nullWithoutSum(failingOnlyByOverflow(average))
+}
+
+// nullWithoutSum returns a value that is null whenever the sum is, in a form that shows this to the rules.
+// A comparison with a correlated subquery then needs no outer join, which would visit the whole group.
+func (a aggregation) nullWithoutSum(value *plan.Expr) *plan.Expr {
+	return strict(plan.OnlyIf(plan.IsNotNull(a.pgPlainSum()), value))
 }
 
 // pgVariance is (n * sum(x * x) - sum(x)^2) / (n * n). For a sample, the last n is n - 1.

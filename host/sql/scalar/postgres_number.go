@@ -34,8 +34,8 @@ func init() {
 		{"factorial(int8) numeric", sameAs("factorial")},
 
 		{"*(numeric, numeric) numeric", pgProduct},
-		{"/(numeric, numeric) numeric", nonzeroDivisor(pgQuotient)},
-		{"div(numeric, numeric)", nonzeroDivisor(pgWholeQuotient)},
+		{"/(numeric, numeric) numeric", nonzeroDivisor(computedOnce(pgQuotient))},
+		{"div(numeric, numeric)", nonzeroDivisor(computedOnce(pgWholeQuotient))},
 		{"ceil ceiling(T) for numeric float8", sameAs("ceil")},
 		{"floor(T) for numeric float8", sameAs("floor")},
 		{"trunc(T) for numeric float8", sameAs("trunc")},
@@ -82,9 +82,16 @@ func init() {
 func pgFloat(name string) buildFunc {
 	return func(b *Builder, args []*plan.Expr) *plan.Expr {
 		operands := append(b.castAll(args, pgTypes["float8"]), floatLiteral(0, types.F64))
-		return b.pgCoerce(b.Call("sql_pg_"+name, operands[:2]...), pgTypeOf(args[0].Type))
+		call := b.Call("sql_pg_"+name, operands[:2]...)
+		if slices.Contains([]string{"add", "subtract", "multiply", "divide"}, name) { // these fail only near the limits
+			call = strict(call)
+		}
+		return b.pgCoerce(call, pgTypeOf(args[0].Type))
 	}
 }
+
+// strict returns e with plan.Expr.Strict.
+func strict(e *plan.Expr) *plan.Expr { return e.With(func(e *plan.Expr) { e.Strict = true }) }
 
 func pgAngle(op string) buildFunc {
 	return func(b *Builder, args []*plan.Expr) *plan.Expr {
@@ -105,16 +112,19 @@ func pgShift(op string) buildFunc {
 	}
 }
 
-// nonzeroDivisor makes a division by zero fail as that of integers does.
+// nonzeroDivisor makes a division by zero fail as that of integers does. A constant divisor needs no check.
 func nonzeroDivisor(divide buildFunc) buildFunc {
-	return computedOnce(func(b *Builder, args []*plan.Expr) *plan.Expr {
+	checked := computedOnce(func(b *Builder, args []*plan.Expr) *plan.Expr {
 		result, isZero := divide(b, args), b.Operator("=", args[1], plan.Integer(0))
-		if isZero.IsBool(false) {
-			return result
-		}
 		failure := b.Cast(b.Operator("//", plan.Integer(1), b.Cast(args[1], pgTypes["int8"])), result.Type)
 		return plan.Case(plan.And(isZero, plan.IsNotNull(args[0])), failure, result)
 	})
+	return func(b *Builder, args []*plan.Expr) *plan.Expr {
+		if b.Fold(b.Operator("=", args[1], plan.Integer(0))).IsBool(false) {
+			return divide(b, args)
+		}
+		return checked(b, args)
+	}
 }
 
 // pgProduct multiplies numerics. The decimal places of two bare ones would leave only six whole

@@ -23,6 +23,13 @@ var aggregateComparisons = []string{
 	"SELECT id FROM items i WHERE v > (SELECT min(v) FROM bounds WHERE g = i.g) + (SELECT count(*) FROM bounds WHERE g = i.g)",
 	"SELECT id, v > (SELECT sum(v) FROM bounds) // (SELECT count(*) FROM bounds) AS x FROM items",
 	"SELECT id FROM items WHERE v > (SELECT avg(v) FROM bounds) OR s < (SELECT max(s) FROM bounds)",
+	"SELECT id FROM items WHERE v >= ALL (SELECT v FROM bounds)",
+	"SELECT id, v < ANY (SELECT v FROM bounds WHERE g = i.g) AS x FROM items i",
+	"SELECT id, s <> ANY (SELECT s FROM bounds) AS x FROM items",
+	"SELECT id FROM items WHERE v >= (SELECT v FROM bounds ORDER BY v DESC LIMIT 1)",
+	"SELECT id FROM (SELECT id, v, avg(v) OVER (PARTITION BY g) AS mean FROM items) WHERE v > mean",
+	"SELECT id FROM items WHERE v IS DISTINCT FROM (SELECT max(v) FROM bounds)",
+	"SELECT id, v IS NOT DISTINCT FROM (SELECT min(v) FROM bounds WHERE g = i.g) AS x FROM items i",
 }
 
 // startComparisons creates the empty tables of aggregateComparisons.

@@ -40,6 +40,33 @@ func TestViewsAfterUpdatesOfUnusedColumns(t *testing.T) {
 	nodes.Eventually(t, "the view is incomplete", func() bool { return isIncomplete(c, "doubled") })
 	c.Run("UPDATE shops SET staff = 2")
 	nodes.Eventually(t, "the view is complete", func() bool { return !isIncomplete(c, "doubled") })
+
+	// A dead letter has all columns, so the view needs every update from now on.
+	c.Run("CREATE OR REPLACE VIEW doubled ON MESSAGE ERROR SEND TO letters AS SELECT id, staff * 2 AS n FROM shops")
+	c.Run("UPDATE shops SET staff = 9223372036854775807")
+	c.Run("UPDATE shops SET seen = 8")
+	nodes.Eventually(t, "the letter has the update", func() bool {
+		letters := c.Run("SELECT payload::TEXT FROM letters")
+		return strings.Contains(letters, ":8}") && !strings.Contains(letters, ":7}")
+	})
+	c.Run("UPDATE shops SET staff = 2")
+	nodes.Eventually(t, "the letter is gone", func() bool { return c.Run("SELECT count(*) FROM letters") == "0" })
+}
+
+// This dialect computes an average from several aggregates, and checks its arithmetic with functions.
+func TestPostgresComparisonsAreSorted(t *testing.T) {
+	t.Parallel()
+	n := nodes.Start(t, nodes.Options{})
+	pgclient.Connect(t, pgclient.URL(n, "postgres")).Run("CREATE DATABASE d DIALECT postgres")
+	c := pgclient.Connect(t, pgclient.URL(n, "d"))
+	c.Run("CREATE TABLE t (id int PRIMARY KEY, g int, v int, f float8, n numeric(12,2))")
+	for _, condition := range []string{
+		"v > (SELECT avg(v)", "n < (SELECT 0.2 * avg(n)", "g = 1 OR v > (SELECT avg(v)",
+		"f > (SELECT avg(f) + 2 * stddev(f)", "f > (SELECT sum(f) / 10",
+	} {
+		plan := c.Run("EXPLAIN CREATE VIEW w AS SELECT id FROM t WHERE " + condition + " FROM t i WHERE i.g = t.g)")
+		nodes.Contains(t, plan, "sorted by")
+	}
 }
 
 func isIncomplete(c *pgclient.Conn, view string) bool {
