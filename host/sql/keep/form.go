@@ -30,7 +30,8 @@ type numbering struct {
 	forms map[plan.Node]form
 	// outer has the values that the correlated subqueries around the current node can read.
 	outer []map[*plan.Column]id
-	// fallible collects the operations that ordinary data can make fail, as they are numbered.
+	// fallible collects the operations that ordinary data can make fail, as they are numbered. One that
+	// is guarded, as in a CASE, has another id for each guard.
 	fallible []id
 }
 
@@ -58,9 +59,13 @@ func (n *numbering) value(values map[*plan.Column]id, e *plan.Expr) id {
 	}
 	args := make([]id, len(e.Args))
 	for i, arg := range e.Args {
+		before := len(n.fallible)
 		args[i] = n.value(values, arg)
 		if args[i] == 0 {
 			return 0
+		}
+		for at := before; at < len(n.fallible) && guardsArgument(e, i); at++ {
+			n.fallible[at] = n.intern("guarded", n.fallible[at], e.Op, e.Text, args[:i])
 		}
 	}
 	value := n.intern(e.Op, e.Int, strconv.Quote(e.Text), e.Type.Type, args)
@@ -68,6 +73,18 @@ func (n *numbering) value(values map[*plan.Column]id, e *plan.Expr) id {
 		n.fallible = append(n.fallible, value)
 	}
 	return value
+}
+
+// guardsArgument reports whether e can succeed for a row for which its argument i would fail.
+func guardsArgument(e *plan.Expr, i int) bool {
+	switch e.Op {
+	case plan.OpAnd, plan.OpOr, plan.OpCase, plan.OpCoalesce:
+		return i > 0
+	case plan.OpCall:
+		return e.Text == "sql_try"
+	default:
+		return false
+	}
 }
 
 // knownValue is value, except that an unknown one equals no other.

@@ -63,7 +63,7 @@ func Rewrite(
 		if root := s.apply(); root != nil {
 			rewritten := *q
 			rewritten.Root = root
-			s.kept.MayLack = r.lackingRows(s.kept.Read, fallible)
+			s.kept.MayLack = s.lackingRows(fallible)
 			return &rewritten, s.kept
 		}
 	}
@@ -73,21 +73,38 @@ func Rewrite(
 
 // lackingRows returns Kept.MayLack for the operators in Kept.Read. fallible has the sorted operations of the new
 // query that can fail.
-func (r *rewriter) lackingRows(read []int, fallible []id) string {
+func (s *substitution) lackingRows(fallible []id) string {
 	isRemoved := func(operation id) bool {
 		_, found := slices.BinarySearch(fallible, operation)
 		return !found
 	}
-	for _, rows := range r.stored {
+	for _, rows := range s.stored {
 		switch {
-		case !slices.Contains(read, rows.index):
-		case slices.ContainsFunc(rows.fallible, isRemoved):
+		case !slices.Contains(s.kept.Read, rows.index):
+		case slices.ContainsFunc(rows.fallible, isRemoved), len(rows.fallible) > 0 && s.addsGuard():
 			return "any rows for which its former query fails"
 		case rows.hidesRows:
 			return "any rows that its PRIMARY KEY hides"
 		}
 	}
 	return ""
+}
+
+// addsGuard reports whether the new query has a further condition that a new plan could test before an operation
+// that can fail. Over the stored rows, it would come too late.
+func (s *substitution) addsGuard() bool {
+	top := s.at
+	for top > 0 && isRowWise(s.next.nodes[top-1]) {
+		top--
+	}
+	conditions := s.formOf(s.next.nodes[top]).conditions
+	if s.rows.aggregates { // a condition on an aggregate cannot guard its input
+		conditions = nil
+		for _, condition := range s.next.keyConditions(s.at) {
+			conditions = append(conditions, s.knownValue(s.ids, condition))
+		}
+	}
+	return slices.ContainsFunc(conditions, func(condition id) bool { return !slices.Contains(s.rows.conditions, condition) })
 }
 
 // find returns the index in the spine of the node that some stored rows can replace, or -1.

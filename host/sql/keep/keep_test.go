@@ -122,6 +122,7 @@ func TestSequences(t *testing.T) {
 		create  = "CREATE VIEW v AS "
 		replace = "CREATE OR REPLACE VIEW v AS "
 		casts   = "SELECT COUNT(*) AS c, SUM(k::INT) AS s FROM "
+		pairs   = "SELECT a.k, a.k::INT AS i FROM f a LEFT JOIN f b USING (k)"
 		keyed   = "CREATE OR REPLACE VIEW v PRIMARY KEY (k) AS SELECT a.k, b.n FROM f a LEFT JOIN f b USING (k)"
 		kept    = "it is computed from the state that it has"
 		rebuilt = "it is computed again, because its query changes; it reads TABLE f again"
@@ -138,6 +139,22 @@ func TestSequences(t *testing.T) {
 		}},
 		{"failing expression over groups", kept, []string{
 			create + "SELECT 1 // SUM(n) AS s FROM f", replace + "SELECT SUM(n) AS s FROM f",
+		}},
+		{"condition guards an expression", rebuilt, []string{create + pairs, replace + pairs + " WHERE a.k <> 'x'"}},
+		{"CASE guards an expression", rebuilt, []string{
+			create + pairs, replace + strings.Replace(pairs, "a.k::INT", "CASE WHEN a.k <> 'x' THEN a.k::INT END", 1),
+		}},
+		{"try guards an expression", rebuilt, []string{
+			create + pairs, replace + strings.Replace(pairs, "a.k::INT", "try(a.k::INT)", 1),
+		}},
+		{"guard stays", kept, []string{
+			create + pairs + " WHERE a.k <> 'x'", replace + strings.Replace(pairs, "a.k,", "upper(a.k),", 1) + " WHERE a.k <> 'x'",
+		}},
+		{"condition on a key guards an aggregate", rebuilt, []string{
+			create + casts + "f GROUP BY k", replace + casts + "f WHERE k <> 'x' GROUP BY k",
+		}},
+		{"condition on an aggregate", kept, []string{
+			create + casts + "f GROUP BY k", replace + casts + "f GROUP BY k HAVING COUNT(*) > 1",
 		}},
 		{"expression under a key", kept, []string{keyed, strings.Replace(keyed, "b.n", "b.n + 1", 1)}},
 		{"condition under a key", rebuilt, []string{keyed, keyed + " WHERE b.n IS NULL"}},
