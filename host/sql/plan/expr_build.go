@@ -59,6 +59,29 @@ func Compare(op Op, x, y *Expr) *Expr {
 // And returns the conjunction of any number of conditions.
 func And(conditions ...*Expr) *Expr { return logic(OpAnd, conditions) }
 
+// FilterAnd is And for a filter, where null rejects a row as FALSE does. A condition that can fail is
+// evaluated only for the rows for which all earlier ones are true.
+func FilterAnd(conditions ...*Expr) *Expr {
+	guards := 0 // the number of conditions before the last one that can fail
+	for i, condition := range conditions {
+		if condition.CanFail() {
+			guards = i
+		}
+	}
+	var parts []*Expr
+	for i, condition := range conditions {
+		switch {
+		case i >= guards || !condition.Type.Optional:
+			parts = append(parts, condition)
+		case condition.Contains(func(part *Expr) bool { return part.Op == OpCall || part.Fallible }):
+			parts = append(parts, Coalesce(condition, Bool(false)))
+		default: // cheap to repeat, and a source can still skip rows by it
+			parts = append(parts, condition, IsNotNull(condition))
+		}
+	}
+	return And(parts...)
+}
+
 // Or returns the disjunction of any number of conditions.
 func Or(conditions ...*Expr) *Expr { return logic(OpOr, conditions) }
 

@@ -121,7 +121,7 @@ func (g *generator) projectStage(relay ident.Name, s *stream, fields []plan.Fiel
 		stage.Values = append(stage.Values, &sqlapi.Value{Field: at, Argument: sqlapi.None})
 	}
 	if len(s.conditions) > 0 {
-		stage.Where = g.compile(plan.And(s.conditions...), input.Schema)
+		stage.Where = g.compile(plan.FilterAnd(s.conditions...), input.Schema)
 		stage.Where.Label = "WHERE"
 	}
 	return g.addStage(relay, stage)

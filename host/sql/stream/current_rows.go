@@ -18,7 +18,7 @@ func CurrentRows(ctx *plan.Context, q *plan.Query, schema *types.Schema) *sqlapi
 		case *plan.Scan:
 			s = g.scan(n, g.Columns(n))
 		case *plan.Filter:
-			g.where(s, plan.And(n.Conditions...))
+			g.where(s, plan.FilterAnd(n.Conditions...))
 		case *plan.Project:
 			for _, d := range n.Columns {
 				g.define(s, d.Column, d.Value)

@@ -134,7 +134,7 @@ func (g *generator) joiner(j *joinParts, sides [2]*record, columns map[*plan.Col
 		}
 	}
 	if len(j.residual) > 0 {
-		def.On = and(def.On, g.translateOver(plan.And(j.residual...), columns))
+		def.On = and(def.On, g.translateOver(plan.FilterAnd(j.residual...), columns))
 	}
 	if def.On == nil {
 		def.On = g.constant(plan.Bool(true))

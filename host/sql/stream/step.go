@@ -45,7 +45,7 @@ func (g *generator) sendTo(relay, schema ident.Name, s *stream, fields []plan.Fi
 	}
 	def := &ast.CreateProcessor{Inputs: inputs(s), Routes: []ast.Route{route(relay, g.completeSet(set, s.weighted))}}
 	if len(s.conditions) > 0 {
-		def.Filter = g.translate(plan.And(s.conditions...), readInput)
+		def.Filter = g.translate(plan.FilterAnd(s.conditions...), readInput)
 		g.recordSQL(name, "", sqlConjunction(s.conditions))
 	}
 

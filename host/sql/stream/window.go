@@ -102,7 +102,7 @@ func (g *generator) windowBelow(input plan.Node, a aggregation) (*groupedWindow,
 		case *plan.Filter:
 			w = find(n.Input)
 			if w != nil {
-				w.conditions = append(w.conditions, inline(plan.And(n.Conditions...)))
+				w.conditions = append(w.conditions, inline(plan.FilterAnd(n.Conditions...)))
 			}
 		case *plan.Project:
 			w = find(n.Input)
@@ -228,7 +228,7 @@ func (g *generator) windowProcessor(s *stream, w *groupedWindow, a *aggregation,
 // a condition; those still extend their session.
 func (g *generator) processorCall(r *record, c plan.Call, conditions []*plan.Expr) ast.Expr {
 	if len(conditions) > 0 {
-		filters := []*plan.Expr{g.scalar.Call("leak_sensitive", plan.And(conditions...))}
+		filters := []*plan.Expr{g.scalar.Call("leak_sensitive", plan.FilterAnd(conditions...))}
 		if c.Filter != nil {
 			filters = append(filters, c.Filter)
 		}
