@@ -57,6 +57,7 @@ func (n *numbering) value(values map[*plan.Column]id, e *plan.Expr) id {
 		}
 		return values[e.Column]
 	}
+	catches := e.Op == plan.OpCall && e.Text == "sql_try"
 	args := make([]id, len(e.Args))
 	for i, arg := range e.Args {
 		before := len(n.fallible)
@@ -64,26 +65,25 @@ func (n *numbering) value(values map[*plan.Column]id, e *plan.Expr) id {
 		if args[i] == 0 {
 			return 0
 		}
-		for at := before; at < len(n.fallible) && guardsArgument(e, i); at++ {
-			n.fallible[at] = n.intern("guarded", n.fallible[at], e.Op, e.Text, args[:i])
+		switch {
+		case catches:
+			n.fallible = n.fallible[:before]
+		case e.Op == plan.OpAnd, e.Op == plan.OpOr, e.Op == plan.OpCase, e.Op == plan.OpCoalesce:
+			n.guard(before, e.Op, args[:i])
 		}
 	}
 	value := n.intern(e.Op, e.Int, strconv.Quote(e.Text), e.Type.Type, args)
-	if e.Fallible {
+	if e.Fallible && !catches {
 		n.fallible = append(n.fallible, value)
 	}
 	return value
 }
 
-// guardsArgument reports whether e can succeed for a row for which its argument i would fail.
-func guardsArgument(e *plan.Expr, i int) bool {
-	switch e.Op {
-	case plan.OpAnd, plan.OpOr, plan.OpCase, plan.OpCoalesce:
-		return i > 0
-	case plan.OpCall:
-		return e.Text == "sql_try"
-	default:
-		return false
+// guard records that the operations in n.fallible[from:] are the operand of op that follows the earlier ones.
+// Those decide for which rows it is evaluated.
+func (n *numbering) guard(from int, op plan.Op, earlier []id) {
+	for i := from; i < len(n.fallible) && len(earlier) > 0; i++ {
+		n.fallible[i] = n.intern("guarded", n.fallible[i], op, earlier)
 	}
 }
 
@@ -110,16 +110,21 @@ func (n *numbering) formOf(node plan.Node) form {
 	case *plan.Filter:
 		f = n.formOf(node.Input)
 		for _, condition := range node.Conditions {
-			f.conditions = append(slices.Clip(f.conditions), n.knownValue(f.values, condition))
+			before := len(n.fallible)
+			value := n.knownValue(f.values, condition)
+			n.guard(before, plan.OpAnd, sortedSet(f.conditions))
+			f.conditions = append(slices.Clip(f.conditions), value)
 		}
 	case *plan.Project:
 		f = n.formOf(node.Input)
+		before := len(n.fallible)
 		for _, d := range node.Columns {
 			f.values[d.Column] = n.knownValue(f.values, d.Value)
 			if d.Value.IsVolatile() { // two columns that each call random() differ
 				f.values[d.Column] = n.intern("volatile", f.values[d.Column], d.Column.Name)
 			}
 		}
+		n.guard(before, plan.OpAnd, sortedSet(f.conditions))
 	case *plan.Aggregate:
 		f = n.aggregateForm(node)
 	default:
@@ -142,6 +147,7 @@ func (n *numbering) aggregateForm(a *plan.Aggregate) form {
 		return n.coreForm(a)
 	}
 	input, f := n.formOf(a.Input), form{values: map[*plan.Column]id{}}
+	before := len(n.fallible)
 	var keys []id
 	for _, key := range a.Keys {
 		f.values[key.Column] = n.intern("key", n.knownValue(input.values, key.Value))
@@ -150,6 +156,7 @@ func (n *numbering) aggregateForm(a *plan.Aggregate) form {
 	for _, call := range a.Calls {
 		f.values[call.Result] = n.intern(n.text(&plan.Aggregate{Input: a.Input, Calls: []*plan.Call{call}}, input.values))
 	}
+	n.guard(before, plan.OpAnd, sortedSet(input.conditions))
 	f.core = n.intern("groups", n.rows(input), sortedSet(keys))
 	return f
 }

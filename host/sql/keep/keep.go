@@ -93,18 +93,28 @@ func (s *substitution) lackingRows(fallible []id) string {
 // addsGuard reports whether the new query has a further condition that a new plan could test before an operation
 // that can fail. Over the stored rows, it would come too late.
 func (s *substitution) addsGuard() bool {
-	top := s.at
-	for top > 0 && isRowWise(s.next.nodes[top-1]) {
-		top--
+	isNew := func(condition *plan.Expr) bool {
+		return !slices.Contains(s.rows.conditions, s.knownValue(s.ids, condition))
 	}
-	conditions := s.formOf(s.next.nodes[top]).conditions
-	if s.rows.aggregates { // a condition on an aggregate cannot guard its input
-		conditions = nil
-		for _, condition := range s.next.keyConditions(s.at) {
-			conditions = append(conditions, s.knownValue(s.ids, condition))
+	// Of the conditions that follow a stored aggregation, only those on its keys can be tested before it.
+	onGroups := s.rows.aggregates
+	if onGroups && slices.ContainsFunc(s.next.keyConditions(s.at), isNew) {
+		return true
+	}
+	for _, node := range slices.Backward(s.next.nodes[:s.at]) {
+		switch node := node.(type) {
+		case *plan.Filter:
+			if !onGroups && slices.ContainsFunc(node.Conditions, isNew) {
+				return true
+			}
+		case *plan.Aggregate:
+			onGroups = false
+			if slices.ContainsFunc(node.Calls, func(call *plan.Call) bool { return call.Filter != nil }) {
+				return true
+			}
 		}
 	}
-	return slices.ContainsFunc(conditions, func(condition id) bool { return !slices.Contains(s.rows.conditions, condition) })
+	return false
 }
 
 // find returns the index in the spine of the node that some stored rows can replace, or -1.

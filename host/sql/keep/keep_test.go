@@ -123,6 +123,7 @@ func TestSequences(t *testing.T) {
 		replace = "CREATE OR REPLACE VIEW v AS "
 		casts   = "SELECT COUNT(*) AS c, SUM(k::INT) AS s FROM "
 		pairs   = "SELECT a.k, a.k::INT AS i FROM f a LEFT JOIN f b USING (k)"
+		tried   = "SELECT a.k, try(a.k::INT) AS i FROM f a LEFT JOIN f b USING (k)"
 		keyed   = "CREATE OR REPLACE VIEW v PRIMARY KEY (k) AS SELECT a.k, b.n FROM f a LEFT JOIN f b USING (k)"
 		kept    = "it is computed from the state that it has"
 		rebuilt = "it is computed again, because its query changes; it reads TABLE f again"
@@ -147,6 +148,16 @@ func TestSequences(t *testing.T) {
 		{"try guards an expression", rebuilt, []string{
 			create + pairs, replace + strings.Replace(pairs, "a.k::INT", "try(a.k::INT)", 1),
 		}},
+		{"guard moves forward", rebuilt, []string{
+			create + pairs + " WHERE a.k::INT > b.n AND a.n > b.n", replace + pairs + " WHERE a.n > b.n AND a.k::INT > b.n",
+		}},
+		{"guard comes with an aggregation", rebuilt, []string{
+			create + pairs, replace + "SELECT k, SUM(i) AS s FROM (" + pairs + ") WHERE k <> 'x' GROUP BY k",
+		}},
+		{"FILTER guards an expression", rebuilt, []string{
+			create + pairs, replace + "SELECT SUM(a.k::INT) FILTER (a.k <> 'x') AS s FROM f a LEFT JOIN f b USING (k)",
+		}},
+		{"condition beside try", kept, []string{create + tried, replace + tried + " WHERE a.k <> 'x'"}},
 		{"guard stays", kept, []string{
 			create + pairs + " WHERE a.k <> 'x'", replace + strings.Replace(pairs, "a.k,", "upper(a.k),", 1) + " WHERE a.k <> 'x'",
 		}},

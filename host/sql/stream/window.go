@@ -232,7 +232,7 @@ func (g *generator) processorCall(r *record, c plan.Call, conditions []*plan.Exp
 		if c.Filter != nil {
 			filters = append(filters, c.Filter)
 		}
-		c.Filter = plan.And(filters...)
+		c.Filter = plan.FilterAnd(filters...)
 	}
 	switch args := g.filteredArgs(&c); {
 	case isSketch(&c) && c.Function != "approx_quantile":
