@@ -97,7 +97,8 @@ def measure(
     times = {name: Times(*map(float, line.split())) for (name, _, _), line in lines}
 
     def median(name: str) -> Times:
-        return Times(*map(statistics.median, zip(*(times[f"{name}-{number}"] for number in range(rounds)))))
+        samples = [times[f"{name}-{number}"] for number in range(rounds)]
+        return Times(statistics.median(t.wall for t in samples), statistics.median(t.cpu for t in samples))
 
     empty = median("empty")
     return {name: Times(median(name).wall - empty.wall, median(name).cpu - empty.cpu) for name in jobs}
