@@ -55,9 +55,9 @@ await scenario({
       CREATE GENERATOR hourly USING MATERIALIZED STATE prices EACH 1h TO quotes SET n = 1; START`);
     if (canFailOver) await nspl("UNCORDON NODE n1; UNCORDON NODE n3; UNCORDON NODE n4");
     // The blocked emitter takes only one batch, and rows before a node's first sample have no rate.
-    await until("the owner is sampled", async () =>
-      (await get("domains/stuck/history")).series.rows_in.some((value) => value !== null),
-    );
+    for (const node of ["n1", "n2"]) {
+      await until(`${node} is sampled`, async () => (await get(`nodes/${node}/history`)).series.memory.some(Boolean));
+    }
     await until("the rows are recorded", async () => {
       append("sales.ndjson", '{"n":1}');
       const [shop, stuck] = [await get("domains/shop/history"), await get("domains/stuck/history")];
