@@ -43,7 +43,8 @@ func (p *parser) identity(t types.Type) *ast.Identity {
 		p.expect("BY DEFAULT")
 	}
 	if !p.skipWords("AS", "IDENTITY") {
-		p.unsupportedAt(at, "GENERATED on a column", "compute the column in a view, or write `name AS expression` in a table with FROM")
+		p.unsupportedAt(at, "GENERATED on a column",
+			"compute the column in a view, or write `name AS expression` in a table with FROM")
 	}
 	if t.Scalar != types.I16 && t.Scalar != types.I32 && t.Scalar != types.I64 {
 		p.unsupportedAt(at, "an identity of this type", "use SMALLINT, INTEGER or BIGINT")

@@ -24,8 +24,8 @@ type Expr struct {
 	// Volatile means that the arguments do not determine the result of this operation. Fallible means
 	// that ordinary data can make it fail. IsVolatile and CanFail also consider the arguments.
 	Volatile, Fallible bool
-	// Strict tells the rules that a call is null if an argument is, or that a CASE is null unless its first
-	// condition holds. They may then evaluate it for rows that an outer join would not have matched.
+	// Strict means that a call is null if an argument is, or that a CASE is null unless its first
+	// condition holds. A rule may then evaluate it for rows that an outer join would not have matched.
 	Strict bool
 
 	// SQL is the expression as the user wrote it, possibly shortened, and Span is its place. They are
