@@ -154,7 +154,11 @@ func (n *numbering) aggregateForm(a *plan.Aggregate) form {
 		keys = append(keys, f.values[key.Column])
 	}
 	for _, call := range a.Calls {
+		beforeCall := len(n.fallible)
 		f.values[call.Result] = n.intern(n.text(&plan.Aggregate{Input: a.Input, Calls: []*plan.Call{call}}, input.values))
+		if call.Filter != nil {
+			n.guard(beforeCall, plan.OpCase, []id{n.knownValue(input.values, call.Filter)})
+		}
 	}
 	n.guard(before, plan.OpAnd, sortedSet(input.conditions))
 	f.core = n.intern("groups", n.rows(input), sortedSet(keys))

@@ -157,6 +157,10 @@ func TestSequences(t *testing.T) {
 		{"FILTER guards an expression", rebuilt, []string{
 			create + pairs, replace + "SELECT SUM(a.k::INT) FILTER (a.k <> 'x') AS s FROM f a LEFT JOIN f b USING (k)",
 		}},
+		{"only the filtered aggregate stays", rebuilt, []string{
+			create + "SELECT SUM(k::INT) AS a, SUM(k::INT) FILTER (n > 0) AS b FROM f",
+			replace + "SELECT SUM(k::INT) FILTER (n > 0) AS b FROM f",
+		}},
 		{"condition beside try", kept, []string{create + tried, replace + tried + " WHERE a.k <> 'x'"}},
 		{"guard stays", kept, []string{
 			create + pairs + " WHERE a.k <> 'x'", replace + strings.Replace(pairs, "a.k,", "upper(a.k),", 1) + " WHERE a.k <> 'x'",
