@@ -13,7 +13,7 @@
 #   servers.sh kill DIR KIND    sends SIGKILL to that server and waits for its end
 #   servers.sh stop DIR         does the same for all servers in DIR
 #
-# Needs Java 17, Maven, npm, PostgreSQL, OpenSSL and Python 3. Servers that are not on PATH come from Debian
+# Needs Java 25, Maven, npm, PostgreSQL, OpenSSL and Python 3. Servers that are not on PATH come from Debian
 # (apt-get download) and conda-forge (micromamba). NERVIX_SERVERS_CACHE overrides the cache.
 set -euo pipefail
 
@@ -92,11 +92,12 @@ install_clickhouse() {
   touch "$cache/clickhouse/ready"
 }
 
-# dbt needs other versions of several packages than the Python clients do.
+# dbt needs other versions of several packages than the Python clients do. Its version 1.12 downloads a
+# program from outside PyPI during the installation.
 install_dbt() {
   [[ ! -f $cache/dbt/ready ]] || return 0
   python3 -m venv "$cache/dbt"
-  "$cache/dbt/bin/pip" install --quiet --disable-pip-version-check --no-compile dbt-core==1.10.23 dbt-postgres==1.9.1
+  "$cache/dbt/bin/pip" install --quiet --disable-pip-version-check --no-compile dbt-core==1.11.17 dbt-postgres==1.11.0
   "$cache/dbt/bin/python" -E -c 'import dbt.adapters.postgres, dbt.cli.main, dbt.task.build'
   touch "$cache/dbt/ready"
 }
@@ -109,7 +110,7 @@ install_seaweedfs() {
 # wherever it is installed, which would slow down the other tests.
 install_pgclients() {
   local home=$cache/pgclients
-  local python=('psycopg[binary]==3.3.11' asyncpg==0.32.0 sqlalchemy==2.1.10 pandas==3.1.2 polars==2.2.0
+  local python=('psycopg[binary]==3.3.11' asyncpg==0.32.0 sqlalchemy==2.1.11 pandas==3.1.2 polars==2.2.0
     pyarrow==27.0.0 adbc-driver-postgresql==1.13.0 connectorx==0.4.6)
   local node=pg@8.23.1 jdbc=org.postgresql:postgresql:42.7.15
   ! grep -qsxF "${python[*]} $node $jdbc" "$home/ready" || return 0
@@ -124,7 +125,7 @@ install_pgclients() {
 
 install_pgtools() {
   local home=$cache/pgtools
-  local python=('psycopg[binary]==3.3.11' sqlalchemy==2.1.10 alembic==1.20.1 django==5.2.20 pgcli==4.7.1
+  local python=('psycopg[binary]==3.3.11' sqlalchemy==2.1.11 alembic==1.21.0 django==6.1.4 pgcli==4.7.1
     'ibis-framework[postgres]==12.0.0' 'sqlglot==28.*' packaging)
   local node=(pg@8.23.1 knex@3.3.0)
   ! grep -qsxF "${python[*]} ${node[*]}" "$home/ready" || return 0

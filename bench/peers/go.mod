@@ -1,6 +1,6 @@
 module github.com/nervix-go/nervix/bench/peers
 
-go 1.26.5
+go 1.27
 
 require github.com/redpanda-data/benthos/v4 v4.60.0
 

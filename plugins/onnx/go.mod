@@ -1,5 +1,5 @@
 module github.com/nervix-go/nervix/plugins/onnx
 
-go 1.26
+go 1.27
 
 require github.com/yalue/onnxruntime_go v1.27.0

@@ -1,3 +1,3 @@
 module github.com/nervix-go/nervix/wasm/guest/go
 
-go 1.24
+go 1.27

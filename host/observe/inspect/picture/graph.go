@@ -276,34 +276,37 @@ func (g Graph) LayOut(focus string) (Graph, error) {
 		}
 	}
 	g.Nodes, g.Edges = slices.Clone(g.Nodes), slices.Clone(g.Edges)
-	page := dagro.Attrs{"rankdir": "LR", "nodesep": 28, "edgesep": 14, "ranksep": 56}
-	d := dagro.NewGraph(dagro.GraphOptions{Compound: true, Multigraph: true}).SetGraph(page)
-	places, paths := map[string]dagro.Attrs{}, make([]dagro.Attrs, len(g.Edges))
-	for _, n := range g.Nodes {
-		if places[n.ID] = (dagro.Attrs{"width": 168.0, "height": 72.0}); n.Ref.Kind == ident.KindRelay {
-			places[n.ID] = dagro.Attrs{"width": 120.0, "height": 48.0}
+	in := dagro.LayoutInput{RankDir: "LR", NodeSep: 28, EdgeSep: 14, RankSep: 56}
+	index := map[string]int{}
+	for i, n := range g.Nodes {
+		node := dagro.LayoutNode{ID: n.ID, Parent: -1, Width: 168, Height: 72}
+		if n.Ref.Kind == ident.KindRelay {
+			node.Width, node.Height = 120, 48
 		}
-		d.SetNode(n.ID, places[n.ID])
+		index[n.ID] = i
+		in.Nodes = append(in.Nodes, node)
 	}
-	for i, e := range g.Edges {
-		if paths[i] = (dagro.Attrs{}); e.Kind == EdgeData {
-			paths[i]["weight"] = 4 // keeps the path of ordinary rows straight
+	for _, e := range g.Edges {
+		edge := namedEdge(index[e.From], index[e.To], e.ID)
+		if e.Kind == EdgeData {
+			edge.Weight = 4 // keeps the path of ordinary rows straight
 		}
-		d.SetEdge(e.From, e.To, paths[i], e.ID)
+		in.Edges = append(in.Edges, edge)
 	}
-	if err := dagro.Layout(d); err != nil {
+	var out dagro.LayoutOutput
+	if err := computeLayout(&in, &out); err != nil {
 		return Graph{}, err
 	}
-	g.Width, g.Height = math.Ceil(number(page, "width")), math.Ceil(number(page, "height"))
-	for i := range g.Nodes {
-		n, place := &g.Nodes[i], places[g.Nodes[i].ID]
-		n.Width, n.Height = number(place, "width"), number(place, "height")
-		n.X, n.Y = math.Round(number(place, "x")-n.Width/2), math.Round(number(place, "y")-n.Height/2)
+
+	// The library gives the centers of nodes, and the console needs their top left corners.
+	g.Width, g.Height = math.Ceil(out.Width), math.Ceil(out.Height)
+	for i, place := range out.Nodes {
+		n := &g.Nodes[i]
+		n.Width, n.Height = place.Width, place.Height
+		n.X, n.Y = math.Round(place.X-n.Width/2), math.Round(place.Y-n.Height/2)
 	}
 	for i := range g.Edges {
-		e, points := &g.Edges[i], paths[i]["points"].([]dagro.Point)
-		last := len(points) - 1
-		points[0], points[last] = port(places[e.From], points[1], "LR"), port(places[e.To], points[last-1], "LR")
+		e, points := &g.Edges[i], out.Edges[i].Points
 		for _, p := range points {
 			e.Points = append(e.Points, Point{math.Round(p.X), math.Round(p.Y)})
 		}

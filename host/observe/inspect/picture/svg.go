@@ -38,8 +38,8 @@ func (p *Picture) SVG() (string, error) {
 		if err != nil {
 			return "", err
 		}
-		if l.size("width") > pageWidth {
-			if upright, err := p.layOut(domain, "TB"); err == nil && upright.size("width") < l.size("width") {
+		if l.Width > pageWidth {
+			if upright, err := p.layOut(domain, "TB"); err == nil && upright.Width < l.Width {
 				l = upright
 			}
 		}
@@ -48,7 +48,7 @@ func (p *Picture) SVG() (string, error) {
 		fmt.Fprintf(&body, "<g transform=\"translate(%.0f %.0f)\">\n", margin, top+heading)
 		l.draw(&body)
 		body.WriteString("</g>\n")
-		width, top = max(width, l.size("width"), extent(title, namePitch)), top+heading+l.size("height")+margin
+		width, top = max(width, l.Width, extent(title, namePitch)), top+heading+l.Height+margin
 	}
 	var light, dark string
 	for _, c := range palette {
@@ -71,65 +71,74 @@ text{font-family:Menlo,Consolas,'DejaVu Sans Mono',monospace;font-size:11px;text
 %[5]s</svg>
 `
 
-// layout has the places of one domain. The library writes them into the attributes that it was given.
+// layout has the places of one domain. Nodes has those of boxes, and Edges those of arrows, in the same order.
 type layout struct {
-	graph         dagro.Attrs
-	boxes         []*box
-	arrows        []*arrow
-	places, paths []dagro.Attrs
-}
-
-func (l *layout) size(side string) float64 { return number(l.graph, side) }
-
-func number(a dagro.Attrs, name string) float64 {
-	n, _ := a[name].(float64)
-	return n
+	dagro.LayoutOutput
+	boxes  []*box
+	arrows []*arrow
 }
 
 func extent(text string, pitch float64) float64 { return float64(utf8.RuneCountInString(text)) * pitch }
 
 func (p *Picture) layOut(domain ident.Domain, direction string) (*layout, error) {
-	l := &layout{graph: dagro.Attrs{"rankdir": direction, "nodesep": 18, "edgesep": 12, "ranksep": 40}, boxes: p.boxesOf(domain)}
-	g := dagro.NewGraph(dagro.GraphOptions{Compound: true, Multigraph: true}).SetGraph(l.graph)
+	l := &layout{boxes: p.boxesOf(domain)}
+	in := dagro.LayoutInput{RankDir: direction, NodeSep: 18, EdgeSep: 12, RankSep: 40}
+	index := map[*box]int{}
 	for _, b := range l.boxes {
 		lines := b.lines(strings.TrimSpace)
 		width := extent(lines[1], namePitch)
 		for _, line := range lines {
 			width = max(width, extent(line, smallPitch))
 		}
-		place := dagro.Attrs{"width": width + 24, "height": float64(len(lines))*lineHeight + 10}
-		g.SetNode(strconv.Itoa(b.id), place)
-		l.places = append(l.places, place)
+		height := float64(len(lines))*lineHeight + 10
+		index[b] = len(in.Nodes)
+		in.Nodes = append(in.Nodes, dagro.LayoutNode{ID: strconv.Itoa(b.id), Parent: -1, Width: width + 24, Height: height})
 	}
 	for i, a := range p.arrows {
 		if a.from.ref.Domain != domain {
 			continue
 		}
-		path := dagro.Attrs{"labelpos": "c"}
+		edge := namedEdge(index[a.from], index[a.to], strconv.Itoa(i))
+		edge.LabelPos = "c"
 		if !a.errors {
-			path["weight"] = 4 // rows take the short way, errors the long one
+			edge.Weight = 4 // rows take the short way, errors the long one
 		}
 		if a.text() != "" {
-			path["width"], path["height"] = extent(a.text(), smallPitch)+4, lineHeight
+			edge.Width, edge.Height = extent(a.text(), smallPitch)+4, lineHeight
 		}
-		g.SetEdge(strconv.Itoa(a.from.id), strconv.Itoa(a.to.id), path, strconv.Itoa(i))
-		l.arrows, l.paths = append(l.arrows, a), append(l.paths, path)
+		in.Edges = append(in.Edges, edge)
+		l.arrows = append(l.arrows, a)
 	}
 	if n := l.parts(); n > MaxLaidOut {
 		return nil, fmt.Errorf(
 			"domain %s has %d boxes and edge segments, and the limit for SVG is %d; use --format dot with Graphviz",
 			domain, n, MaxLaidOut)
 	}
-	if err := dagro.Layout(g); err != nil {
+	if err := computeLayout(&in, &l.LayoutOutput); err != nil {
 		return nil, err
 	}
-	for i, a := range l.arrows {
-		points := l.paths[i]["points"].([]dagro.Point)
-		last := len(points) - 1
-		points[0] = port(g.Node(strconv.Itoa(a.from.id)).(dagro.Attrs), points[1], direction)
-		points[last] = port(g.Node(strconv.Itoa(a.to.id)).(dagro.Attrs), points[last-1], direction)
-	}
 	return l, nil
+}
+
+// namedEdge returns an edge between two nodes. The name distinguishes edges that have the same ends.
+func namedEdge(from, to int, name string) dagro.LayoutEdge {
+	edge := dagro.NewLayoutEdge(from, to)
+	edge.Name, edge.HasName = name, true
+	return edge
+}
+
+// computeLayout places the nodes and edges, and ends each edge in the middle of a side of its nodes.
+func computeLayout(in *dagro.LayoutInput, out *dagro.LayoutOutput) error {
+	if err := dagro.LayoutTyped(in, out); err != nil {
+		return err
+	}
+	for i, edge := range in.Edges {
+		points := out.Edges[i].Points
+		last := len(points) - 1
+		points[0] = port(out.Nodes[edge.V], points[1], in.RankDir)
+		points[last] = port(out.Nodes[edge.W], points[last-1], in.RankDir)
+	}
+	return nil
 }
 
 func (l *layout) parts() int {
@@ -155,12 +164,12 @@ func (l *layout) parts() int {
 }
 
 // port is the middle of the side of a box that faces a point. The library aims at corners, which relays do not have.
-func port(place dagro.Attrs, towards dagro.Point, direction string) dagro.Point {
-	p := dagro.Point{X: number(place, "x"), Y: number(place, "y")}
+func port(place dagro.NodeLayout, towards dagro.Point, direction string) dagro.Point {
+	p := dagro.Point{X: place.X, Y: place.Y}
 	if direction == "LR" {
-		p.X += math.Copysign(number(place, "width")/2, towards.X-p.X)
+		p.X += math.Copysign(place.Width/2, towards.X-p.X)
 	} else {
-		p.Y += math.Copysign(number(place, "height")/2, towards.Y-p.Y)
+		p.Y += math.Copysign(place.Height/2, towards.Y-p.Y)
 	}
 	return p
 }
@@ -171,11 +180,12 @@ func (l *layout) draw(w *strings.Builder) {
 		if a.errors {
 			class = "errors"
 		}
-		fmt.Fprintf(w, "<path class=%q d=%q/>\n", class, curve(l.paths[i]["points"].([]dagro.Point)))
+		fmt.Fprintf(w, "<path class=%q d=%q/>\n", class, curve(l.Edges[i].Points))
 	}
 	for i, a := range l.arrows {
 		if a.text() != "" {
-			plate(w, l.paths[i], "ground", 0, []string{a.text()})
+			label := dagro.NodeLayout{X: l.Edges[i].X, Y: l.Edges[i].Y, Width: extent(a.text(), smallPitch) + 4, Height: lineHeight}
+			plate(w, label, "ground", 0, []string{a.text()})
 		}
 	}
 	for i, b := range l.boxes {
@@ -183,13 +193,13 @@ func (l *layout) draw(w *strings.Builder) {
 		if b.ref.Kind == ident.KindRelay {
 			radius = 20
 		}
-		plate(w, l.places[i], string(b.look), radius, b.lines(html.EscapeString))
+		plate(w, l.Nodes[i], string(b.look), radius, b.lines(html.EscapeString))
 	}
 }
 
 // plate draws a rectangle with lines in its middle; the second is a name.
-func plate(w *strings.Builder, at dagro.Attrs, class string, radius int, lines []string) {
-	x, y, width, height := number(at, "x"), number(at, "y"), number(at, "width"), number(at, "height")
+func plate(w *strings.Builder, at dagro.NodeLayout, class string, radius int, lines []string) {
+	x, y, width, height := at.X, at.Y, at.Width, at.Height
 	fmt.Fprintf(w, `<rect class=%q x="%.0f" y="%.0f" width="%.0f" height="%.0f" rx="%d"/>`, class, x-width/2, y-height/2, width, height, radius)
 	for i, line := range lines {
 		style := ""
