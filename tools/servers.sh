@@ -98,6 +98,8 @@ install_dbt() {
   [[ ! -f $cache/dbt/ready ]] || return 0
   python3 -m venv "$cache/dbt"
   "$cache/dbt/bin/pip" install --quiet --disable-pip-version-check --no-compile dbt-core==1.11.17 dbt-postgres==1.11.0
+  # The version of mashumaro that dbt asks for fails on Python 3.14.
+  "$cache/dbt/bin/pip" install --quiet --disable-pip-version-check --no-compile --no-deps mashumaro==3.23
   "$cache/dbt/bin/python" -E -c 'import dbt.adapters.postgres, dbt.cli.main, dbt.task.build'
   touch "$cache/dbt/ready"
 }

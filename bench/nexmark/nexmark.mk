@@ -1,5 +1,5 @@
 # The comparisons with DuckDB and Flink; see docs/reference/operations/nexmark.md. FLINK=1 adds Flink, which needs
-# Java 17 and Maven. For example: make bench-nexmark FLINK=1 NEXMARK_FLAGS='--only q8,q11'
+# Java 25 and Maven. For example: make bench-nexmark FLINK=1 NEXMARK_FLAGS='--only q8,q11'
 WITH_FLINK = $(if $(FLINK),bench-out/flink/ready)
 COMPARE    = --nervixd $(BIN)/nervixd $(if $(FLINK),--flink bench-out/flink)
 

@@ -21,7 +21,7 @@ REPOSITORY = PACKAGE.parent.parent
 def build_libnervix(output):
     go = shutil.which("go") or shutil.which("/usr/local/go/bin/go")
     if not go:
-        raise SystemExit("Building nervix needs Go 1.26. Put go on PATH, or install the wheel from `make dist`.")
+        raise SystemExit("Building nervix needs Go 1.27. Put go on PATH, or install the wheel from `make dist`.")
     ldflags = f"""-s -w -extldflags '-Wl,-z,now -Xlinker "--version-script={REPOSITORY}/capi/nervix.map"'"""
     flags = ["-buildmode=c-shared", "-trimpath", "-buildvcs=false", "-ldflags", ldflags]
     environment = {**os.environ, "CGO_ENABLED": "1", "GOWORK": "off"}

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # Builds the Go guests into a folder, and those that only tests use into tests/ below it: build.sh DIR [NAME]. Needs the standard Go toolchain,
-# 1.24 or newer, and nothing else. The committed modules were built with go1.26.8; another version gives other bytes and the same behaviour.
+# 1.27 or newer, and nothing else. The committed modules were built with go1.26.8; another version gives other bytes and the same behaviour.
 #
 # A module of the standard toolchain has two megabytes, most of them the runtime, so only the reference guest is committed. README.md has the
 # recipe for TinyGo, whose modules are small.

@@ -53,12 +53,9 @@ func TestArrowsFollowTheRows(t *testing.T) {
 func TestFiftyNodesDoNotOverlap(t *testing.T) {
 	l, err := tree(t, 50).layOut("d", "LR")
 	require.NoError(t, err)
-	for i, a := range l.places {
-		for _, b := range l.places[:i] {
-			near := func(axis, side string) bool {
-				return math.Abs(number(a, axis)-number(b, axis)) <= (number(a, side)+number(b, side))/2
-			}
-			if near("x", "width") && near("y", "height") {
+	for i, a := range l.Nodes {
+		for _, b := range l.Nodes[:i] {
+			if math.Abs(a.X-b.X) <= (a.Width+b.Width)/2 && math.Abs(a.Y-b.Y) <= (a.Height+b.Height)/2 {
 				t.Fatalf("%v and %v overlap", a, b)
 			}
 		}
