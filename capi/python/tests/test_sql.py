@@ -2,7 +2,7 @@
 """Writes, parameters, streamed results and subscriptions with a snapshot."""
 
 import math
-from datetime import date, datetime, time, timedelta, timezone
+from datetime import UTC, date, datetime, time, timedelta
 from decimal import Decimal
 from fractions import Fraction
 
@@ -13,7 +13,7 @@ import nervix
 
 
 def test_parameters(connection: nervix.Connection) -> None:
-    midnight = datetime(2026, 3, 1, tzinfo=timezone.utc)
+    midnight = datetime(2026, 3, 1, tzinfo=UTC)
     for kind, *values in (
         ("UBIGINT", 2**64 - 1),
         ("DOUBLE", 0.1 + 0.2),
@@ -35,7 +35,7 @@ def test_parameters(connection: nervix.Connection) -> None:
 
 
 def test_parameters_keep_their_values(connection: nervix.Connection) -> None:
-    noon = datetime(2026, 3, 1, 12, tzinfo=timezone.utc)
+    noon = datetime(2026, 3, 1, 12, tzinfo=UTC)
     numbers = (1.602176634e-19, 1e300, 0.1 + 0.2, 2**64, Decimal("0.123456789012345678901234567891"), -math.inf)
     for value in (*numbers, "007", b"\0\xff", noon, time(1, 2, 3, 4), True, [1, None], [b"\xff"], [noon], None):
         for statement in (
@@ -105,7 +105,7 @@ def test_append(connection: nervix.Connection, domain: str) -> None:
 def test_query_returns_far_dates(connection: nervix.Connection, domain: str) -> None:
     days = [date.min, None, date.max]
     query = "SELECT unnest($1::DATE[]) AS day"
-    midnights = [day and datetime.combine(day, time(), timezone.utc) for day in days]
+    midnights = [day and datetime.combine(day, time(), UTC) for day in days]
     assert [row["day"] for row in connection.query(query, [days])] == midnights
     nested = "SELECT $1::DATE[] AS l, {d: $2::DATE} AS s, MAP {'k': $2::DATE} AS m"
     want = {"l": midnights, "s": {"d": midnights[-1]}, "m": {"k": midnights[-1]}}

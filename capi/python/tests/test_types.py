@@ -5,7 +5,7 @@ import math
 import pickle
 import random
 from concurrent.futures import ThreadPoolExecutor
-from datetime import date, datetime, time, timedelta, timezone
+from datetime import UTC, date, datetime, time, timedelta
 from decimal import Decimal
 
 import duckdb
@@ -16,7 +16,7 @@ from conftest import fails
 
 import nervix
 
-NOON = datetime(2026, 3, 1, 12, tzinfo=timezone.utc)
+NOON = datetime(2026, 3, 1, 12, tzinfo=UTC)
 SAMPLES = {
     **{f"I{bits}": [-(2 ** (bits - 1)), 2 ** (bits - 1) - 1] for bits in (8, 16, 32, 64)},
     **{f"U{bits}": [0, 2**bits - 1] for bits in (8, 16, 32, 64)},

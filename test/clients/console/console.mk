@@ -1,4 +1,4 @@
-# The web console. The checks need Node.js 20 or later, and the browser tests also Chromium.
+# The web console. The checks need Node.js 26, and the browser tests also Chromium.
 
 # A node with a pipeline that runs until Ctrl-C, to explore in the console.
 .PHONY: demo-live

@@ -6,10 +6,9 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 
-/** Imports a module from its text, because Node.js 20 takes .js files outside a package for CommonJS. */
+/** Imports a module of the console. */
 function load(name) {
-  const source = readFileSync(`../../../host/edge/console/assets/${name}`);
-  return import(`data:text/javascript;base64,${source.toString("base64")}`);
+  return import(`../../../host/edge/console/assets/${name}`);
 }
 
 const { domainTime } = await load("mapping.js");
@@ -60,10 +59,7 @@ test("formats", () => {
   ]);
   assert.deepEqual([0n, 1n, 90n * 10n ** 9n, 3600n * 10n ** 9n].map(text.duration), ["0s", "1ns", "90s", "1h"]);
   assert.equal(text.visible("a\u001b[2J\u202e\n\tb"), "a\\u001b[2J\\u202e\n\tb");
-  // Node.js 20 does not give revivers the source text. views.js covers this in a browser.
-  if ("rawJSON" in JSON) {
-    assert.deepEqual(text.parseJSON("[1.5, 123456789012.0123456789]"), [1.5, "123456789012.0123456789"]);
-  }
+  assert.deepEqual(text.parseJSON("[1.5, 123456789012.0123456789]"), [1.5, "123456789012.0123456789"]);
   assert.equal(text.valueText([1n << 63n, "a", { b: null }]), '[9223372036854775808, "a", {b: null}]');
 });
 

@@ -1,14 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """The structures of the Arrow C data interface, and the capsules that own them."""
 
-from __future__ import annotations
-
 from ctypes import CFUNCTYPE, POINTER, Structure, byref, c_char_p, c_int, c_int64, c_void_p
-from typing import ClassVar, NamedTuple, TypeVar
+from typing import ClassVar, NamedTuple, Self
 
 from ._native import from_c, lib
-
-S = TypeVar("S", bound="Encapsulated")
 
 _NULLABLE = 2
 
@@ -38,11 +34,11 @@ class Encapsulated(Structure):
     capsule: object
 
     @classmethod
-    def new(cls: type[S]) -> S:
+    def new(cls) -> Self:
         return cls.inside(lib.capsule_new(cls.capsule_kind))
 
     @classmethod
-    def inside(cls: type[S], capsule: object) -> S:
+    def inside(cls, capsule: object) -> Self:
         structure = cls.from_address(lib.capsule_pointer(capsule, cls.capsule_kind))
         structure.capsule = capsule
         return structure

@@ -80,7 +80,7 @@ class Batch(Table):
     def __reduce__(self) -> NoReturn:
         raise TypeError("a batch cannot be pickled; pass batch.to_pylist() or pyarrow.table(batch)")
 
-    def __copy__(self) -> "Batch":
+    def __copy__(self) -> Batch:
         return self
 
     @property

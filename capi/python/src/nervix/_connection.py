@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Connections, statements and the opening of streams."""
 
-from __future__ import annotations
-
 import atexit
 import json
 import os

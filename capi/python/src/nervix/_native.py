@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Loads libnervix, and manages its objects, errors and blocking calls."""
 
-from __future__ import annotations
-
 import ctypes
 import importlib
 import math
@@ -13,11 +11,9 @@ import time
 from collections.abc import Callable
 from concurrent.futures import Future
 from ctypes import byref, c_char_p, c_int32, c_int64, c_uint64, c_void_p, py_object
-from typing import Any, TypeVar
+from typing import Any
 
 from ._errors import Error, Timeout, closed_error
-
-T = TypeVar("T")
 
 OK, TIMEOUT, INTERRUPTED, DONE = range(4)
 
@@ -328,7 +324,7 @@ def receive(
             handle.check()
 
 
-def interruptible(request: Callable[[], T], poll: Callable[[], None] = lambda: None) -> T:
+def interruptible[T](request: Callable[[], T], poll: Callable[[], None] = lambda: None) -> T:
     """Runs a request so that signal handlers can run meanwhile. After Ctrl-C it completes in the background.
 
     A short native timeout would cancel the request, and nx_session_interrupt would also cancel those of

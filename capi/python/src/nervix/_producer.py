@@ -1,13 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """Producers, and the futures of their sends."""
 
-from __future__ import annotations
-
 import copy
 import logging
 import threading
 from collections.abc import Callable
-from concurrent import futures
 from concurrent.futures import Future
 from ctypes import byref, c_uint64, c_void_p, cast
 
@@ -23,8 +20,8 @@ _log = logging.getLogger("nervix")
 _FAILURES: dict[int, Outcome] = {2: "refused", 3: "failed", 4: "unknown"}
 
 
-class _AckTimeout(Timeout, futures.TimeoutError):
-    """A wait for an outcome has expired. In Python 3.10, futures have their own TimeoutError."""
+class _AckTimeout(Timeout):
+    """A wait for an outcome has expired."""
 
     def __init__(
         self, code: str = "call.timeout", message: str = "the rows were sent, but not acknowledged before the timeout"
@@ -63,7 +60,7 @@ class _Send(Future[None]):
         check_fork()
         try:
             error = super().exception(timeout)
-        except futures.TimeoutError:
+        except TimeoutError:
             raise _AckTimeout from None
         self._unreported.pop(self, None)
         return error

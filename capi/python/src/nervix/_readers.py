@@ -4,18 +4,15 @@
 from abc import abstractmethod
 from collections.abc import Iterator
 from ctypes import byref
-from typing import Any, TypeVar
+from typing import Self
 
 from ._arrow import Schema
 from ._batch import Batch, Delivery
 from ._native import Deadline, Handle, Owned, call, lib, receive
 from ._warnings import ResultWarning, warnings_of_stream
 
-B = TypeVar("B", bound=Batch)
-R = TypeVar("R", bound="_Reader[Any]")
 
-
-class _Reader(Iterator[B]):
+class _Reader[B: Batch](Iterator[B]):
     def __init__(self, handle: Handle, session: Handle) -> None:
         self._handle = handle
         self._session = session
@@ -31,7 +28,7 @@ class _Reader(Iterator[B]):
         """Ends the stream. Threads that wait for a batch get "session.closed"."""
         self._handle.close()
 
-    def __enter__(self: R) -> R:
+    def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_: object) -> None:
