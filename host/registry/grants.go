@@ -112,7 +112,7 @@ func onRelation(name ident.Name) ident.Securable {
 // PrivilegesOn returns what a role may do with the rows of a table or view. That includes what it
 // inherits, the grants to ident.Public, and what ROWS and WRITE on the domain allow. role may be ident.Public.
 func (s *State) PrivilegesOn(role ident.Name, d *Domain, relation ident.Name) (held ident.Privileges) {
-	rights := s.rights(role, d.Name)
+	rights := s.Rights(role, d.Name)
 	switch {
 	case rights.Includes(ident.RightWrite):
 		return ident.RelationPrivileges

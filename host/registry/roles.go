@@ -107,9 +107,9 @@ func (s *State) MayAssume(user, role ident.Name) bool {
 	return known && (s.May(user, ident.RightAdmin, "") || s.IsMember(user, role))
 }
 
-// rights returns the privileges that a role has or inherits on a domain; for an empty domain, on any. As
+// Rights returns the privileges that a role has or inherits on a domain; for an empty domain, on any. As
 // in PostgreSQL, the members of an administrator do not inherit ADMIN.
-func (s *State) rights(role ident.Name, domain ident.Domain) (held ident.Right) {
+func (s *State) Rights(role ident.Name, domain ident.Domain) (held ident.Right) {
 	if u, known := s.Users[role]; known && !u.Restricted {
 		return ident.RightAdmin
 	}

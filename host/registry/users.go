@@ -36,10 +36,14 @@ type User struct {
 
 // May reports whether a user exists, and has or inherits a right on a domain; for an empty domain, on any.
 func (s *State) May(user ident.Name, right ident.Right, domain ident.Domain) bool {
-	if _, known := s.Users[user]; !known || right == ident.RightLogin {
+	u, known := s.Users[user]
+	switch {
+	case !known || right == ident.RightLogin:
 		return known
+	case right == ident.RightAdmin: // it is not inherited
+		return !u.Restricted
 	}
-	return s.rights(user, domain).Includes(right) ||
+	return s.Rights(user, domain).Includes(right) ||
 		right == ident.RightConnect && s.HasGrant(user, domain, ident.AnyPrivilege)
 }
 

@@ -23,10 +23,12 @@ type principal struct {
 	user, role ident.Name
 	// serial distinguishes the user from a later one of the same name.
 	serial uint64
+	// cache is that of the session.
+	cache *accessCache
 }
 
 func (s *session) principal() principal {
-	return principal{user: s.options.User, role: s.role(), serial: s.serial}
+	return principal{user: s.options.User, role: s.role(), serial: s.serial, cache: &s.accessCache}
 }
 
 // role returns the result of current_user.
@@ -48,8 +50,13 @@ func (s *session) loginBehindRole() ident.Name {
 // holds reports whether the user still exists, may still act as the role, and that has a right.
 func (p principal) holds(state *registry.State, right ident.Right, domain ident.Domain) bool {
 	user, known := state.Users[p.user]
-	return known && user.Serial == p.serial && (p.role == p.user || state.MayAssume(p.user, p.role)) &&
-		state.May(p.role, right, domain)
+	switch {
+	case !known || user.Serial != p.serial || p.role != p.user && !state.MayAssume(p.user, p.role):
+		return false
+	case domain == "":
+		return state.May(p.role, right, domain)
+	}
+	return p.cache.access(state, p.role, domain).rights.Includes(right)
 }
 
 // errEnded is the error for a principal that does not even hold ident.RightLogin.

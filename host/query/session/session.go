@@ -101,7 +101,8 @@ type session struct {
 	*Service
 	options query.SessionOptions
 	// serial distinguishes the user from a later one of the same name.
-	serial uint64
+	serial      uint64
+	accessCache accessCache
 	// domain is empty if none is selected.
 	domain ident.Domain
 	// latest is the last result of currentRevision.
