@@ -80,7 +80,7 @@ func (ld *Leader) execute(ctx context.Context, req Request, list []parse.Parsed)
 	h := call{reference: req.Reference, user: req.User, domain: req.Domain, transaction: req.Transaction}
 	for _, p := range list {
 		h.span, h.stmt = p.Span, p.Stmt
-		req.resolveSessionRoles(ld.State(), h.stmt)
+		req.ResolveSessionRoles(ld.State(), h.stmt)
 		if a, denied := ld.denied(h); denied {
 			return req.outcome(a)
 		}

@@ -34,8 +34,8 @@ func allowedWithoutRight(s *registry.State, h call, domain ident.Domain) bool {
 	return false
 }
 
-// resolveSessionRoles replaces CURRENT_USER, CURRENT_ROLE and SESSION_USER in a statement with names of roles.
-func (req Request) resolveSessionRoles(s *registry.State, stmt ast.Statement) {
+// ResolveSessionRoles replaces CURRENT_USER, CURRENT_ROLE and SESSION_USER in a statement with names of roles.
+func (req Request) ResolveSessionRoles(s *registry.State, stmt ast.Statement) {
 	for _, role := range ast.RolesIn(stmt) {
 		_, exists := s.Users[role.Name] // CREATE USER accepts these names
 		switch {

@@ -145,7 +145,7 @@ func (s *session) executeAudited(ctx context.Context, r Request) control.Outcome
 		return s.config.Control.Execute(ctx, r.Request)
 	}
 	classOf := func(p parse.Parsed) ast.Class { return ast.TraitsOf(p.Stmt).Class }
-	describe := func(p parse.Parsed) description { return describeStatement(p.Stmt, r.Text[p.Span.Offset:]) }
+	describe := func(p parse.Parsed) description { return s.describeStatement(p.Stmt, r.Text[p.Span.Offset:]) }
 	last := list[len(list)-1]
 	var queued []string
 	if classOf(last) == ast.ClassEnd {

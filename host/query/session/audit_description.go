@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/nervix-go/nervix/host/audit"
+	"github.com/nervix-go/nervix/host/control"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/lex"
@@ -63,14 +64,16 @@ func (s *session) describeText(text string) (d description) {
 	case written.command != nil:
 		d.Statement, d.Objects, d.isChange = commandTag(written.text), joinNames(namesInFields(written.command)), true
 	default:
-		d = describeStatement(written.stmt, written.text)
+		d = s.describeStatement(written.stmt, written.text)
 	}
 	d.Statement = strings.Clone(d.Statement)
 	return d
 }
 
-// describeStatement describes a statement that is at the start of text.
-func describeStatement(stmt ast.Statement, text string) (d description) {
+// describeStatement describes a statement that is at the start of text. It replaces CURRENT_USER and the like
+// in stmt, so that the log has the names of the roles.
+func (s *session) describeStatement(stmt ast.Statement, text string) (d description) {
+	control.Request{User: s.role(), Login: s.loginBehindRole()}.ResolveSessionRoles(s.config.Control.State(), stmt)
 	traits := ast.TraitsOf(stmt)
 	d.Database, d.isGlobal, d.isChange = traits.Domain, traits.Global, isChange(stmt)
 	d.Statement = commandTag(text)
@@ -108,7 +111,7 @@ func describeStatement(stmt ast.Statement, text string) (d description) {
 	case *ast.Alter:
 		_, objects = ast.SubjectsOf(stmt)
 	case *ast.Explain:
-		d.Objects = describeStatement(stmt.Statement, text).Objects
+		d.Objects = s.describeStatement(stmt.Statement, text).Objects
 		return d
 	case *ast.QueryStatement:
 		d.Statement = "SELECT"

@@ -125,6 +125,9 @@ func auditPostgres(a *auditTrail) {
 		"postgres ann clerks shop SELECT hidden denied", "postgres ann clerks shop INSERT t denied",
 		"postgres ann clerks shop DROP TABLE t denied", "postgres ann clerks shop SET ROLE admin denied")
 
+	ann.ExpectError("GRANT SELECT ON hidden TO CURRENT_USER, SESSION_USER", "42501")
+	a.expect("postgres ann clerks shop GRANT hidden SELECT clerks,ann denied")
+
 	admin.Run("BEGIN; TRUNCATE t; DROP TABLE hidden; ROLLBACK")
 	a.expect("postgres admin shop TRUNCATE t rolled_back", "postgres admin shop DROP TABLE hidden rolled_back")
 	admin.Run("BEGIN; CREATE TABLE a (id int); SAVEPOINT s; CREATE TABLE b (id int); ROLLBACK TO s")
