@@ -9,6 +9,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/expr/sqltime"
 	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/temporal"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/model/astutil"
@@ -191,15 +192,12 @@ func warnOfLongerRetentions(c *candidate, puts []Put) {
 			continue
 		}
 		change := c.touched[put.Ref]
-		warn := func(code fault.Code, message, hint string) {
-			warning := fault.At(fault.StagePlan, code, nameSpan(c.changes[change]), object(put.Ref)+message, hint)
-			c.warnings = append(c.warnings, finding{change, put.Ref, warning})
-		}
+		span := nameSpan(c.changes[change])
+		warn := func(warning fault.Diagnostic) { c.warnings = append(c.warnings, finding{change, put.Ref, warning}) }
 
 		_, isAlter := c.changes[change].(*ast.Alter)
 		if next.Head().Retention == nil && !isAlter {
-			warn(fault.SQLUnbounded, " no longer has a retention, because its new definition has none",
-				"to keep the retention, add the clause RETENTION to the definition")
+			warn(RetentionEnded(put.Ref.Kind, put.Ref.Name, span))
 		}
 		table, _ := next.(*ast.CreateTable)
 		if table == nil || table.Writable || c.allStarts() == 0 || c.sql.outcomes[put.Ref].StartsAgain() {
@@ -209,6 +207,14 @@ func warnOfLongerRetentions(c *candidate, puts []Put) {
 		if sqlparts.TakesSnapshot(table) || sqlparts.CanRewind(c.now, table) {
 			hint = "if its source still has them, RESET INGESTOR " + string(put.Ref.Name) + " reads them again"
 		}
-		warn(fault.SQLHistory, " still lacks the rows that its former retention has deleted", hint)
+		message := object(put.Ref) + " still lacks the rows that its former retention has deleted"
+		warn(fault.At(fault.StagePlan, fault.SQLHistory, span, message, hint))
 	}
+}
+
+// RetentionEnded returns the warning for a new definition that omits the retention of a table or view.
+func RetentionEnded(kind ident.Kind, name ident.Name, span fault.Span) fault.Diagnostic {
+	return fault.At(fault.StagePlan, fault.SQLUnbounded, span,
+		object(ident.Ref{Kind: kind, Name: name})+" no longer has a retention, because its new definition has none",
+		"to keep the retention, add the clause RETENTION to the definition")
 }

@@ -162,7 +162,7 @@ func (d *Domain) Plan(have Actual, prune bool) (Plan, fault.Diagnostics) {
 	}
 	p.change(candidate, changes)
 	p.Losses = candidate.Losses
-	p.Warnings = slices.Concat(candidate.Warnings, p.stalls(candidate))
+	p.Warnings = slices.Concat(p.Warnings, candidate.Warnings, p.stalls(candidate))
 	// The node checks the readers of inferred columns.
 	p.Warnings = slices.DeleteFunc(p.Warnings, func(d fault.Diagnostic) bool { return d.Code == fault.SQLSource })
 	return p.Plan, nil

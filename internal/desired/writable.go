@@ -8,6 +8,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/model/astutil"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
@@ -31,6 +32,9 @@ func (p *planning) alterWritable(old, want *ast.CreateTable) *ast.Alter {
 	if !old.Retention.Equal(want.Retention) {
 		retention := cmp.Or(want.Retention, new(ast.Retention))
 		alter.Ops = append(alter.Ops, ast.AlterOp{Node: retention.Node, Verb: ast.SetRetention, Value: *retention})
+	}
+	if old.Retention != nil && want.Retention == nil { // the model takes an ALTER as deliberate, and does not warn
+		p.Warnings = append(p.Warnings, model.RetentionEnded(ident.KindTable, want.DefName(), want.Name.Span))
 	}
 
 	// Without those changes, the two must be the same.

@@ -138,6 +138,17 @@ func TestRetentionAnnouncesMissingRows(t *testing.T) {
 	nodes.Contains(t, w.Nervix("-c", "UNDROP DATABASE shop").Must(t), "the retention of TABLE notes deletes")
 }
 
+func TestApplyWarnsThatARetentionEnds(t *testing.T) {
+	t.Parallel()
+	w := nodes.NewWorkspace(t)
+	w.Serve()
+	const program = "CREATE DATABASE shop; USE shop; CREATE TABLE notes (ts TIMESTAMP) "
+	w.Apply(program + dayRetention)
+	w.Write("unlimited.sql", program)
+	applied := w.Nervix("apply", "unlimited.sql")
+	nodes.Contains(t, applied.Stdout+applied.Stderr, "TABLE notes no longer has a retention", "alter TABLE notes")
+}
+
 func TestRetentionFollowsDomainClock(t *testing.T) {
 	t.Parallel()
 	w := nodes.NewWorkspace(t)
