@@ -47,6 +47,7 @@ func TestStatementsAboutRolesPrintCanonically(t *testing.T) {
 		"DROP USER IF EXISTS ann":                                            "DROP ROLE IF EXISTS ann",
 		"ALTER ROLE ann VALID UNTIL '2031-05-01 08:00:00+0200'":              "",
 		"ALTER ROLE ann VALID UNTIL 'Infinity'":                              "",
+		"GRANT SELECT ON sequence TO ann":                                    "",
 		"ALTER SCHEMA s OWNER TO ann":                                        "",
 	} {
 		want = cmp.Or(want, text)
@@ -76,6 +77,11 @@ func TestStatementsAboutRolesRejectWhatTheyWouldIgnore(t *testing.T) {
 		"ALTER ROLE ann LOGIN NOSUPERUSER":           "NOSUPERUSER is not supported",
 		"ALTER ROLE ALL RESET ALL":                   "ALTER ROLE ALL is not supported",
 		"CREATE ROLE current_user":                   "reserved",
+		"CREATE USER ann WITH LOGIN PASSWORD 'x'":    "this option of CREATE USER",
+		"CREATE USER ann PASSWORD 'x' NOSUPERUSER":   "this option of CREATE USER",
+		"DROP ROLE ann, bob":                         "a list of roles",
+		"DROP OWNED BY ann":                          "DROP OWNED is not supported",
+		"GRANT USAGE ON SEQUENCE s TO ann":           "SEQUENCE is not supported",
 		"CREATE ROLE public":                         "reserved",
 		"CREATE ROLE ann PASWORD hunter2":            "found something else",
 		"ALTER ROLE ann VALID UNTIL 'soon'":          "needs a date",

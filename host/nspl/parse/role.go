@@ -131,6 +131,9 @@ func (p *parser) roleOption(o *ast.RoleOptions) bool {
 func (p *parser) dropRole(start int) ast.Statement {
 	s := &ast.DropRole{IfExists: p.acceptIfExists()}
 	s.Name = p.role()
+	if p.tok.IsSign(",") {
+		p.unsupported("a list of roles in DROP ROLE", "drop each role with its own statement")
+	}
 	s.Node = p.from(start)
 	return s
 }
@@ -161,9 +164,20 @@ var unsupportedPrivileges = unsupportedPhrases{
 	{[]string{"GRANT OPTION"}, "remove it; the privilege WRITE allows granting"},
 }
 
+const (
+	sequenceGrantHint = "remove the statement; INSERT on a table includes its sequences"
+	functionGrantHint = "remove the statement; every role can call functions"
+)
+
 var unsupportedSecurables = unsupportedPhrases{
-	{[]string{"ALL SEQUENCES", "SEQUENCES"}, "remove the statement; INSERT on a table includes its sequences"},
-	{[]string{"ALL FUNCTIONS", "ALL ROUTINES", "FUNCTIONS", "ROUTINES"}, "remove the statement; every role can call functions"},
+	{[]string{"ALL SEQUENCES", "SEQUENCES"}, sequenceGrantHint},
+	{[]string{"ALL FUNCTIONS", "ALL ROUTINES", "FUNCTIONS", "ROUTINES"}, functionGrantHint},
+}
+
+// unsupportedSecurableKinds precede the name of one object.
+var unsupportedSecurableKinds = unsupportedPhrases{
+	{[]string{"SEQUENCE"}, sequenceGrantHint},
+	{[]string{"FUNCTION", "ROUTINE"}, functionGrantHint},
 }
 
 // atPrivilege reports whether the word after GRANT or REVOKE is a privilege, rather than a role.
@@ -239,6 +253,9 @@ func (p *parser) grantOfPrivileges(start int, preposition string, s *ast.GrantPr
 // securables reads what follows ON.
 func (p *parser) securables(s *ast.GrantPrivileges) {
 	namesKind := !p.peek().IsWord("TO", "FROM") && !p.peek().IsSign(",") // else the word is the name of a table
+	if namesKind && !p.peek().IsSign(".") {
+		p.rejectPhrases(unsupportedSecurableKinds)
+	}
 	switch {
 	case s.On == ident.OnNewRelations:
 		p.expect("TABLES")

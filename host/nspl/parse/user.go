@@ -8,7 +8,24 @@ import (
 )
 
 func parseCreateUser(p *parser, _ ast.Ident) created {
-	return &ast.CreateUser{Password: p.password(), Restricted: p.accept("RESTRICTED")}
+	p.rejectRoleOption()
+	s := &ast.CreateUser{Password: p.password(), Restricted: p.accept("RESTRICTED")}
+	p.rejectRoleOption()
+	return s
+}
+
+// roleOptionWords are the first words of the options of PostgreSQL's CREATE USER, apart from PASSWORD.
+var roleOptionWords = append([]string{
+	"LOGIN", "NOLOGIN", "ENCRYPTED", "IN", "CONNECTION", "VALID", "SUPERUSER", "CREATEDB", "CREATEROLE", "REPLICATION",
+}, defaultRoleOptions...)
+
+// rejectRoleOption fails at an option of CREATE ROLE. Accepting it in CREATE USER would make an administrator of
+// a user whom the script means to have no privileges.
+func (p *parser) rejectRoleOption() {
+	if p.tok.IsWord(roleOptionWords...) || p.tok.IsWord("WITH") && p.peek().IsWord(roleOptionWords...) {
+		p.secret = true
+		p.unsupported("this option of CREATE USER", "write CREATE ROLE name LOGIN; CREATE USER makes an administrator")
+	}
 }
 
 func parseAlterUser(p *parser, start int) ast.Statement {

@@ -65,7 +65,7 @@ func (p principal) errEnded(state *registry.State) error {
 		return query.NewError(fault.UserDenied, "user "+string(p.user)+" was dropped", "log in again")
 	}
 	return query.NewError(fault.UserDenied, fmt.Sprintf("user %s is not a member of the role %.100q", p.user, p.role),
-		"run RESET ROLE, or ask an administrator to GRANT the role")
+		"ask an administrator to GRANT the role, or do without it: run RESET ROLE, or log in without the option role")
 }
 
 // markAdministrator records in the account of ctx whether the current role is an administrator, who can run small

@@ -72,7 +72,9 @@ func (r *largeRows) check(account *memaccount.Account) error {
 	}
 	rows, hint := "a row of", "write smaller values, select them in fewer views, or give the node more memory"
 	if r.costs[0] <= limit {
-		rows, hint = "several rows of up to", "write one such row in each transaction, or give the node more memory"
+		rows = "several rows of up to"
+		hint = "give the node more memory, or write one such row in each transaction; " +
+			"an ALTER TABLE that copies its table writes all rows in one"
 	}
 	message := fmt.Sprintf("storing %s %.1f MiB takes about %d MiB of memory, and this node allows %d MiB",
 		rows, float64(r.bytes)/(1<<20), r.peakBytes()>>20, limit>>20)
