@@ -59,6 +59,10 @@ func (r requirements) Missing(sh registry.Shard) []string {
 	return r.machine.Lacks(sh, r.engine.Positions().AtNoPartition)
 }
 
+func (r requirements) MissingConnectors(sh registry.Shard) []string {
+	return r.machine.LacksConnectors(sh)
+}
+
 func (r requirements) Needs(d *registry.Domain) map[registry.Key][]string {
 	return r.machine.Needs(d, r.engine.Positions().AtNoPartition)
 }

@@ -116,6 +116,7 @@ func (p *process) wire(store *state.Store, net peer.Network) (closeAll func() er
 type noRequirements struct{}
 
 func (noRequirements) Missing(registry.Shard) []string                  { return nil }
+func (noRequirements) MissingConnectors(registry.Shard) []string        { return nil }
 func (noRequirements) Needs(*registry.Domain) map[registry.Key][]string { return nil }
 func (noRequirements) Rules(*registry.Domain) (*placement.Rules, error) {
 	return new(placement.Rules), nil

@@ -3,7 +3,8 @@
 // Package owners moves shards between nodes. Package schedule decides where they go.
 //
 // Every node runs a Controller. On the leader it replaces failed owners and replicas (failover.go)
-// and returns shards to their preferred owners (balance.go).
+// and returns shards to their preferred owners (balance.go). An owner gives away the shards whose
+// connectors it lacks (connectors.go).
 //
 // Every planned move is a relocation, which can split, move and merge shards at once:
 //
@@ -71,6 +72,8 @@ type Standby interface {
 type Requirements interface {
 	// Missing returns the connectors, directories and files that a shard needs and this node lacks.
 	Missing(registry.Shard) []string
+	// MissingConnectors returns the entries of Missing that are connectors.
+	MissingConnectors(registry.Shard) []string
 	// Needs is Missing for each operator of a domain that lacks something.
 	Needs(*registry.Domain) map[registry.Key][]string
 	// Rules evaluates the placement rules of a domain.
@@ -146,6 +149,7 @@ func Start(cfg Config) *Controller {
 	c.workers.Go(func() { c.relocationLoop(ctx) })
 	c.workers.Go(func() { osclock.Every(ctx, usageInterval, func() { c.reuniteAll(ctx) }) })
 	c.workers.Go(func() { c.usageLoop(ctx) })
+	c.workers.Go(func() { c.connectorLoop(ctx) })
 	return c
 }
 

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -166,6 +167,13 @@ func (n fakeNode) Missing(sh registry.Shard) []string {
 		return []string{err.Error()}
 	}
 	return nil
+}
+
+func (n fakeNode) MissingConnectors(sh registry.Shard) []string {
+	if _, enabled := n.c.hooks.Load("connectors"); !enabled {
+		return nil
+	}
+	return slices.DeleteFunc(n.Missing(sh), func(what string) bool { return !strings.HasPrefix(what, "connector ") })
 }
 
 func (c *cluster) do(b registry.Body) {

@@ -55,6 +55,35 @@ func TestADomainStartsWhereItsFileIs(t *testing.T) {
 	})
 }
 
+func TestARunningShardMovesToItsConnector(t *testing.T) {
+	inCluster(t, func(t *testing.T, c *cluster) {
+		c.run("a", "b")
+		c.hooks.Store("connectors", true)
+		c.fails("lacks b n1", "file x") // no reason to move
+		for _, node := range []string{"n1", "n2", "n3"} {
+			c.fails("lacks a "+node, "connector demo")
+		}
+		for _, name := range []ident.Domain{"a", "b"} {
+			put := registry.Put{Key: relayKey("new"), Text: "R", Grammar: 1}
+			c.do(&registry.MutateModels{Domain: name, Base: c.log.State().Domains[name].Model, Live: true, Puts: []registry.Put{put}})
+		}
+		before := c.log.State().Domains["a"].Ownership.OwnerEpoch
+		time.Sleep(10 * time.Second)
+		if o := c.log.State().Domains["a"].Ownership; o.OwnerEpoch != before {
+			t.Fatalf("it has moved although no node has the connector: %+v", o)
+		}
+
+		c.hooks.Delete("lacks a n3")
+		time.Sleep(10 * time.Second)
+		if o := c.log.State().Domains["a"].Ownership; o.Node != 3 || o.Forced || o.Preferred == 1 {
+			t.Errorf("a: %+v", o)
+		}
+		if o := c.log.State().Domains["b"].Ownership; o.Node != 1 {
+			t.Errorf("b: %+v", o)
+		}
+	})
+}
+
 func TestDrainGoesOnAfterAFailureAndARepetitionDoesTheRest(t *testing.T) {
 	// req: H-023
 	// req: H-016, H-017 half: whole domains have no gate

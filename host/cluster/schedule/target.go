@@ -84,6 +84,18 @@ func (p *Plan) Target(sh registry.Shard, missing Missing) (target ident.Node, wh
 	return 0, cmp.Or(strings.Join(reasons, "; "), "there is no other voter or worker")
 }
 
+// TargetWith returns the best candidate that fits and lacks none of wanted, or 0. If the owner lacks those,
+// each such move leaves the shard with less missing, so it cannot move in circles.
+func (p *Plan) TargetWith(sh registry.Shard, missing Missing, wanted []string) ident.Node {
+	isWanted := func(what string) bool { return slices.Contains(wanted, what) }
+	for _, n := range p.Candidates(sh) {
+		if missing.Fits(n, sh.Owner()) && !slices.ContainsFunc(missing[n], isWanted) {
+			return n
+		}
+	}
+	return 0
+}
+
 // maxMissingShown limits the missing items that a message lists for one node.
 const maxMissingShown = 3
 

@@ -30,6 +30,22 @@ func (c Checker) Lacks(sh registry.Shard, idle func(*registry.Domain, ident.Name
 	return slices.Compact(missing)
 }
 
+// LacksConnectors returns the entries of Lacks that are connectors. It looks at no file.
+func (c Checker) LacksConnectors(sh registry.Shard) (missing []string) {
+	installed := c.Connectors(sh.ID.Domain)
+	for _, kind := range []ident.Kind{ident.KindIngestor, ident.KindEmitter} {
+		for key, stored := range sh.Domain.OfKind(kind) {
+			if !sh.Holds(key) {
+				continue
+			}
+			if def, client := connection(sh.Domain, stored.Text); client != nil {
+				missing = append(missing, c.lacksConnector(def, stored.Text, client, installed)...)
+			}
+		}
+	}
+	return missing
+}
+
 // Needs is like Lacks, for each operator of a domain that lacks something.
 func (c Checker) Needs(d *registry.Domain, idle func(*registry.Domain, ident.Name) bool) map[registry.Key][]string {
 	return c.needs(d, func(registry.Key) bool { return true }, idle)
@@ -57,22 +73,23 @@ func (c Checker) needs(
 	return missing
 }
 
-// lacks is Lacks for one ingestor or emitter. What cannot be read is told where it is installed.
-func (c Checker) lacks(d *registry.Domain, text string, installed planner.Connectors, idle bool) (missing []string) {
+// connection parses an ingestor or emitter, and returns it with the client of the connector that serves it.
+// The client is nil if there is no connector, or if a text cannot be parsed, which the engine reports.
+func connection(d *registry.Domain, text string) (ast.Definition, *ast.CreateClient) {
 	def, err := planner.Parse(text, "")
 	if err != nil {
-		return nil
+		return nil, nil
 	}
-	to, sink := ast.ConnectionOf(def)
+	to, _ := ast.ConnectionOf(def)
 	if to.Form == ast.ClientRows {
-		return nil
+		return nil, nil
 	}
 	client := to.ImpliedClient(d.Name)
 	if client == nil {
 		stored := cmp.Or(d.Definitions.At(registry.Key{Kind: ident.KindClient, Name: to.Client.Name}), &registry.Definition{})
 		tree, err := planner.Parse(stored.Text, stored.Descriptor)
 		if err != nil {
-			return nil
+			return nil, nil
 		}
 		client = tree.(*ast.CreateClient)
 	}
@@ -82,7 +99,14 @@ func (c Checker) lacks(d *registry.Domain, text string, installed planner.Connec
 		codec, _ := planner.Parse(stored.Text, "")
 		parquet = catalog.IsParquetCodec(codec)
 	}
-	client = served(client, parquet)
+	return def, served(client, parquet)
+}
+
+// lacksConnector returns the reasons why the installed connector cannot serve an ingestor or emitter with this text.
+func (c Checker) lacksConnector(
+	def ast.Definition, text string, client *ast.CreateClient, installed planner.Connectors,
+) (missing []string) {
+	_, sink := ast.ConnectionOf(def)
 	name := "connector " + client.Type.Kind()
 	if here, unknown := installed.Describe(client); unknown != nil {
 		missing = []string{name}
@@ -95,6 +119,17 @@ func (c Checker) lacks(d *registry.Domain, text string, installed planner.Connec
 			}
 		}
 	}
+	return missing
+}
+
+// lacks is Lacks for one ingestor or emitter.
+func (c Checker) lacks(d *registry.Domain, text string, installed planner.Connectors, idle bool) []string {
+	def, client := connection(d, text)
+	if client == nil {
+		return nil
+	}
+	_, sink := ast.ConnectionOf(def)
+	missing := c.lacksConnector(def, text, client, installed)
 	if root := client.Config.Find(descriptor.Root); root != nil && client.Descriptor.Rooted() {
 		var read string
 		if file := ast.FileOf(def, client.Descriptor); file != nil && !sink && !(idle && fileroot.IsGlob(file.Text)) {
