@@ -137,6 +137,11 @@ type Connector struct {
 	// Reason explains why the process is not running, shortened to one line. It is empty if the
 	// process is running or is not needed.
 	Reason string
+	// Domain is the domain that the process serves. It is empty for a process that several domains
+	// share, and for a domain that the user may not see.
+	Domain string
+	// Version is empty if the connector declares none.
+	Version string
 }
 
 func outcomeOf(o wire.CommandOutcome) Outcome {
@@ -166,7 +171,9 @@ func statusOf(r wire.StatusReport) Status {
 	s := Status{Node: r.Node, Incarnation: r.Incarnation, Revision: r.Revision, Role: r.Role}
 	for _, c := range r.Connectors {
 		state, reason, _ := strings.Cut(c.State, ": ") // the node appends the reason, if there is one
-		s.Connectors = append(s.Connectors, Connector{Kind: c.Kind, PID: c.PID, State: state, Restarts: c.Restarts, Reason: reason})
+		s.Connectors = append(s.Connectors, Connector{
+			Kind: c.Kind, PID: c.PID, State: state, Restarts: c.Restarts, Reason: reason, Domain: c.Domain, Version: c.Version,
+		})
 	}
 	return s
 }

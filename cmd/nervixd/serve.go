@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -16,6 +17,7 @@ import (
 	"github.com/nervix-go/nervix/internal/daemon/reach"
 	"github.com/nervix-go/nervix/internal/daemon/server"
 	"github.com/nervix-go/nervix/internal/process"
+	"github.com/nervix-go/nervix/plugins/supervise"
 )
 
 // serveOptions are the flags of `nervixd serve`.
@@ -31,6 +33,8 @@ type serveOptions struct {
 	logLevel                   logLevel
 	guests                     guestOptions
 	stateMemory, queryMemory   stateMemory
+	connectorMemory            stateMemory
+	connectorProcesses         uint16
 	defaultDialect             dialectFlag
 	allowExec, verifyState     bool
 	console                    reach.Console
@@ -76,6 +80,9 @@ Exit codes:
 	f.StringVar(&o.data, "data", "", "data directory, created if missing (required)")
 	f.StringVar(&o.connectors, "connectors", "",
 		"directory of additional or replacement connectors (default: connectors next to this binary)")
+	f.Var(&o.connectorMemory, "connector-memory", "restart a connector process that uses more memory (default: no limit)")
+	f.Uint16Var(&o.connectorProcesses, "connector-processes", supervise.DefaultProcesses,
+		"how many databases get their own process of each connector; the others share one")
 	f.StringVar(&o.session, "session-listen", "127.0.0.1:47391", "UDP address of client sessions; port 0 picks a free one")
 	f.StringArrayVar(&o.advertise, "session-advertise", nil, "`HOST[:PORT]` that clients connect to; "+
 		"repeatable: all are added to the certificate, the first to context.json")
@@ -124,7 +131,8 @@ func serve(o serveOptions) error {
 		Link: o.link, LinkAdvertise: o.linkAdvertise, KeepAddresses: o.keepAddresses, Join: o.invite, Private: o.private,
 		Worker:         o.worker(),
 		FailureTimeout: o.failureTimeout, Console: o.console, Postgres: o.postgres, Version: shownVersion(),
-		Seeds: o.seeds,
+		Seeds: o.seeds, ConnectorMemory: int64(o.connectorMemory),
+		ConnectorProcesses: cmp.Or(int(o.connectorProcesses), -1), // there, zero selects the default
 	}, o.shutdown)
 }
 

@@ -39,6 +39,14 @@ var definitions = [metricCount]definition{
 	ConnectorRestartsTotal: {
 		"nervix_connector_restarts_total", "Restarts of a connector process.", true, []string{"kind", "node"},
 	},
+	ConnectorMemoryBytes: {
+		"nervix_connector_memory_bytes", "Resident memory of a connector process, without what it shares with others.",
+		false, []string{"domain", "kind", "node"},
+	},
+	ConnectorInfo: {
+		"nervix_connector_info", "1 for each version of a connector that a node runs, or has installed and does not use.",
+		false, []string{"kind", "node", "version"},
+	},
 	GuestRestartsTotal: {
 		"nervix_guest_restarts_total", "Guest instances that were discarded after a failure.", true, objectLabels,
 	},

@@ -25,6 +25,8 @@ const (
 	DuplicatesTotal
 	WatermarkLagSeconds
 	ConnectorRestartsTotal
+	ConnectorMemoryBytes
+	ConnectorInfo
 	GuestRestartsTotal
 	GuestErrorsTotal
 	GuestInstances

@@ -112,6 +112,8 @@ var declaredLabels = map[string]string{
 	"nervix_relay_buffer_len": "domain,kind,name,node", "nervix_branch_instances": "domain,kind,name,node",
 	"nervix_branch_evictions_total": "domain,kind,name,node,reason", "nervix_rejected_total": "domain,kind,name,node,reason",
 	"nervix_connector_restarts_total": "kind,node",
+	"nervix_connector_memory_bytes":   "domain,kind,node",
+	"nervix_connector_info":           "kind,node,version",
 	"nervix_key_memory_bytes":         "node",
 	"nervix_key_budget_bytes":         "node",
 	"nervix_row_memory_bytes":         "node", "nervix_row_budget_bytes": "node",

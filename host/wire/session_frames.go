@@ -241,6 +241,8 @@ type ConnectorStatus struct {
 	PID      uint64
 	State    string
 	Restarts uint64
+	// Domain is empty if the process does not belong to one. Version is that of the connector, if it has one.
+	Domain, Version string
 }
 
 // StatusReport answers StatusRequest.

@@ -172,11 +172,16 @@ func domain(x *sessionfb.DomainEntry) DomainEntry {
 }
 
 func connectorT(c ConnectorStatus) *sessionfb.ConnectorStatusT {
-	return &sessionfb.ConnectorStatusT{Kind: c.Kind, Pid: c.PID, State: c.State, Restarts: c.Restarts}
+	return &sessionfb.ConnectorStatusT{
+		Kind: c.Kind, Pid: c.PID, State: c.State, Restarts: c.Restarts, Domain: c.Domain, Version: c.Version,
+	}
 }
 
 func connector(x *sessionfb.ConnectorStatus) ConnectorStatus {
-	return ConnectorStatus{Kind: string(x.Kind()), PID: x.Pid(), State: string(x.State()), Restarts: x.Restarts()}
+	return ConnectorStatus{
+		Kind: string(x.Kind()), PID: x.Pid(), State: string(x.State()), Restarts: x.Restarts(),
+		Domain: string(x.Domain()), Version: string(x.Version()),
+	}
 }
 
 // invalid refuses a server frame by a rule that the schema cannot state.

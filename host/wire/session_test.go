@@ -95,7 +95,7 @@ func drawServerFrame(t *rapid.T) wire.ServerFrame {
 		return wire.ServerFrame{RequestID: id, Body: drawDomains(t)}
 	case 2:
 		return wire.ServerFrame{RequestID: id, Body: wire.StatusReport{Node: name(t, "node"), Incarnation: id, Revision: id, Role: "leader",
-			Connectors: []wire.ConnectorStatus{{Kind: "file", PID: id, State: "running", Restarts: 1}}}}
+			Connectors: []wire.ConnectorStatus{{Kind: "file", PID: id, State: "running", Restarts: 1, Domain: "d", Version: "1.2"}}}}
 	case 3:
 		return wire.ServerFrame{RequestID: id, Body: wire.CancelOutcome{Result: wire.CancelNotInFlight}}
 	case 4:

@@ -241,7 +241,13 @@ func (a about) Status(ctx context.Context) (wire.StatusReport, error) {
 		if !admin {
 			c.Reason = "" // it may speak of any domain
 		}
-		r.Connectors = append(r.Connectors, wire.ConnectorStatus{Kind: c.Kind, PID: uint64(c.PID), State: stateWords(c), Restarts: uint64(c.Restarts)})
+		if !admin && !a.n.control.State().May(role, ident.RightConnect, c.Domain) {
+			c.Domain = ""
+		}
+		r.Connectors = append(r.Connectors, wire.ConnectorStatus{
+			Kind: c.Kind, PID: uint64(c.PID), State: stateWords(c), Restarts: uint64(c.Restarts),
+			Domain: string(c.Domain), Version: c.Version,
+		})
 	}
 	r.Connectors = append(r.Connectors, a.modelProcesses(role)...)
 	return r, nil

@@ -76,11 +76,7 @@ func (n *Node) linkReadings() (out []observe.Reading) {
 func (n *Node) readings() []observe.Reading {
 	out := append(n.engine.Readings(), n.nodeReadings()...)
 	out = append(out, observe.Reading{Metric: observe.GuestStateBytes, Value: float64(n.store.CheckpointBytes()), Labels: []string{n.engine.NodeName()}})
-	for _, c := range n.plugins.Status() {
-		out = append(out, observe.Reading{
-			Metric: observe.ConnectorRestartsTotal, Value: float64(c.Restarts), Labels: []string{c.Kind, n.engine.NodeName()},
-		})
-	}
+	out = append(out, n.connectorReadings()...)
 	if restarts := n.models.Restarts(); restarts > 0 {
 		out = append(out, observe.Reading{
 			Metric: observe.ConnectorRestartsTotal, Value: float64(restarts), Labels: []string{modelKind, n.engine.NodeName()},

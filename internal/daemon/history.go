@@ -4,9 +4,11 @@ package daemon
 
 import (
 	"context"
+	"maps"
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"time"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
@@ -50,7 +52,10 @@ func (n *Node) historyReport(uptime time.Duration) *history.Report {
 	addProcessUsage(r, os.Getpid())
 	for _, c := range n.plugins.Status() {
 		addProcessUsage(r, c.PID)
-		r.Processes = append(r.Processes, history.Process{Connector: c.Kind, Restarts: uint64(c.Restarts)})
+	}
+	restarts := n.plugins.Restarts()
+	for _, kind := range slices.Sorted(maps.Keys(restarts)) {
+		r.Processes = append(r.Processes, history.Process{Connector: kind, Restarts: uint64(restarts[kind])})
 	}
 	for _, p := range n.models.Status() {
 		addProcessUsage(r, p.PID)

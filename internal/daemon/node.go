@@ -97,6 +97,9 @@ type Options struct {
 	StateMemory int64
 	// QueryMemory is the value of --query-memory in bytes; 0 selects the default.
 	QueryMemory int64
+	// ConnectorMemory and ConnectorProcesses are supervise.Options.MemoryLimit and Processes.
+	ConnectorMemory    int64
+	ConnectorProcesses int
 	// DefaultDialect is the value of --default-dialect. It may be empty.
 	DefaultDialect ast.Dialect
 	// SkipVerification is --verify-state=false: damage is found only by reads.

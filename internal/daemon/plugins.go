@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/nervix-go/nervix/host/observe"
 	"github.com/nervix-go/nervix/host/storage/datadir"
 	"github.com/nervix-go/nervix/internal/daemon/builtin"
 	"github.com/nervix-go/nervix/internal/daemon/installation"
@@ -60,8 +61,38 @@ func (n *Node) openPlugins() error {
 	n.openEndpoints(installed, log)
 	n.plugins = supervise.New(supervise.Options{
 		Connectors: installed, Launcher: supervise.GoPlugin{RunDir: run, Log: log},
+		Directory: folder, Equip: o.BuiltIn.Equip, Processes: o.ConnectorProcesses, MemoryLimit: o.ConnectorMemory,
 		FileRoot: o.FileRoot, Private: append(private, o.Private...), Secrets: n.secrets, Log: log,
 		Upgrading: func() bool { return !n.raft.State().Upgraded() },
 	})
 	return nil
+}
+
+// connectorReadings returns the metrics of the connector processes.
+func (n *Node) connectorReadings() (out []observe.Reading) {
+	node := n.engine.NodeName()
+	for kind, restarts := range n.plugins.Restarts() {
+		out = append(out, observe.Reading{
+			Metric: observe.ConnectorRestartsTotal, Value: float64(restarts), Labels: []string{kind, node},
+		})
+	}
+	// Two processes have the same labels while an outdated build is still running.
+	memory, versions := map[[2]string]int64{}, map[[2]string]bool{}
+	for _, c := range n.plugins.Status() {
+		if c.PID != 0 {
+			memory[[2]string{string(c.Domain), c.Kind}] += c.Memory
+		}
+		if c.Version != "" {
+			versions[[2]string{c.Kind, c.Version}] = true
+		}
+	}
+	for labels, bytes := range memory {
+		out = append(out, observe.Reading{
+			Metric: observe.ConnectorMemoryBytes, Value: float64(bytes), Labels: []string{labels[0], labels[1], node},
+		})
+	}
+	for labels := range versions {
+		out = append(out, observe.Reading{Metric: observe.ConnectorInfo, Value: 1, Labels: []string{labels[0], node, labels[1]}})
+	}
+	return out
 }

@@ -21,7 +21,7 @@ func (n *Node) describeSource(ctx context.Context, q infer.Query) (descriptor.Ca
 
 // describeWith asks a connector for its tables. If that sends samples, it infers a table from them.
 func describeWith(ctx context.Context, connectors *supervise.Host, q infer.Query) (descriptor.Catalog, error) {
-	found, err := connectors.Describe(ctx, q.Kind, q.Client, q.Options, q.Format)
+	found, err := connectors.Describe(ctx, q.Domain, q.Kind, q.Client, q.Options, q.Format)
 	if err != nil || len(found.Samples) == 0 {
 		return found, err
 	}

@@ -24,6 +24,9 @@ const Protocol = 1
 type Descriptor struct {
 	Kind     string `json:"kind"`
 	Protocol Range  `json:"protocol,omitzero"`
+	// Version names the build for operators, in at most 64 printable ASCII characters. The host only
+	// shows it.
+	Version string `json:"version,omitempty"`
 	// Client is the schema of the CONFIG of a client of this kind, for source and sink alike.
 	Client []Option `json:"client"`
 	Source *Source  `json:"source,omitempty"`
@@ -72,6 +75,9 @@ type Source struct {
 	DelayFirstPoll bool `json:"delay_first_poll,omitempty"`
 	// Parallel means that an ingestor may open several instances, as many as the option Instances.
 	Parallel bool `json:"parallel,omitempty"`
+	// Blocking means that Read waits for input by itself, so the SDK calls it again at once even if it has
+	// returned no row. Other sources are read with backoff while they are idle.
+	Blocking bool `json:"blocking,omitempty"`
 }
 
 // Sink is the sink side of a connector.
@@ -155,6 +161,8 @@ const Prefix = "nervix-connector-"
 // MaxBytes is the largest descriptor file that is read.
 const MaxBytes = 1 << 20
 
+const maxVersionBytes = 64
+
 var kindForm = regexp.MustCompile(`^[a-z][a-z0-9_]{0,62}$`)
 
 // ValidKind says whether a text can name a kind.
@@ -185,6 +193,8 @@ func (d Descriptor) Check() error {
 		return fmt.Errorf("kind %q is not a lower-case name", d.Kind)
 	case d.Protocol.Min < 0 || d.Protocol.Max < d.Protocol.Min:
 		return fmt.Errorf("the protocol range %d..%d of %q is empty", d.Protocol.Min, d.Protocol.Max, d.Kind)
+	case len(d.Version) > maxVersionBytes || strings.ContainsFunc(d.Version, func(r rune) bool { return r < ' ' || r > '~' }):
+		return fmt.Errorf("the version of %q must have at most %d printable ASCII characters", d.Kind, maxVersionBytes)
 	case d.Source == nil && d.Sink == nil:
 		return fmt.Errorf("%q is neither source nor sink", d.Kind)
 	}

@@ -43,6 +43,7 @@ func File() Descriptor {
 			// Several records can share a line, as the parts of a large array do, but not an offset.
 			Sequence: "offset",
 			Finite:   true,
+			Blocking: true,
 		},
 		Sink: &Sink{
 			Options: append([]Option{path}, PartitionOptions()...), Lines: true, Target: []string{Root, Path}, Tokens: true,

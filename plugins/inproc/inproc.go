@@ -5,18 +5,15 @@
 // epochs and sessions use the same code as real processes, so the semantics are the same. Under
 // testing/synctest it follows the fake clock.
 //
-// A panic in a source or sink ends the incarnation, as it would end a process, but not the host. If
-// a call never returns, the host stops waiting and abandons its goroutine.
+// As in a process, a panic in a method fails only its source or sink. If a call never returns, the host
+// stops waiting and abandons its goroutine.
 package inproc
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
 	"net"
-	"runtime/debug"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -61,12 +58,7 @@ func (l *Launcher) Launch(_ context.Context, c supervise.Installed) (supervise.R
 	}
 	host, plugin := wire.Pipe()
 	i := &incarnation{data: host, exited: make(chan struct{}), killed: make(chan struct{})}
-	panicked := func(p any) {
-		l.log.Error("connector panicked", "connector", c.Descriptor.Kind, "trace", fmt.Sprintf("panic: %v\n%s", p, debug.Stack()))
-		i.end(fmt.Sprintf("panic: %v", p))
-	}
-	i.server = sdk.NewServer(contain(connector, panicked), plugin, l.log)
-	i.server.RecoverSources(panicked)
+	i.server = sdk.NewServer(connector, plugin, l.log.With("connector", c.Descriptor.Kind))
 	go i.run()
 	l.mu.Lock()
 	l.running[c.Descriptor.Kind] = i
@@ -89,7 +81,7 @@ type incarnation struct {
 	data   net.Conn
 	exited chan struct{}
 	killed chan struct{}
-	reason atomic.Pointer[string] // why it was killed
+	kill   sync.Once
 }
 
 // killGrace is how long the calls of a killed connector may take to return. With the graces of a stop it stays within 5 s.
@@ -128,12 +120,17 @@ func (i *incarnation) PID() int { return 0 }
 // Exited is closed when the server ended.
 func (i *incarnation) Exited() <-chan struct{} { return i.exited }
 
-// Reason names the panic, if there was one.
-func (i *incarnation) Reason() string {
-	if reason := i.reason.Load(); reason != nil {
-		return *reason
+// Reason is the same for every end.
+func (i *incarnation) Reason() string { return "ended" }
+
+// Killed reports whether Kill has ended the server.
+func (i *incarnation) Killed() bool {
+	select {
+	case <-i.killed:
+		return true
+	default:
+		return false
 	}
-	return "ended"
 }
 
 // LastLines is empty: logs go to the logger directly.
@@ -142,13 +139,12 @@ func (i *incarnation) LastLines() []string { return nil }
 // Terminate ends the server.
 func (i *incarnation) Terminate() { i.server.Abort() }
 
-// Kill ends the server.
-func (i *incarnation) Kill() { i.end("ended") }
+// Quit ends the server. The stacks are those of the host, so it prints none.
+func (i *incarnation) Quit() { i.Kill() }
 
-func (i *incarnation) end(reason string) {
-	if i.reason.CompareAndSwap(nil, &reason) {
-		close(i.killed)
-	}
+// Kill ends the server.
+func (i *incarnation) Kill() {
+	i.kill.Do(func() { close(i.killed) })
 	i.server.Abort()
 }
 

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -65,7 +66,7 @@ func newHost(h hooks, lines bool) *supervise.Host {
 	return supervise.New(supervise.Options{Connectors: installed, Launcher: launcher})
 }
 
-func TestPanicEndsTheIncarnationOnly(t *testing.T) {
+func TestPanicFailsOnlyItsSourceOrSink(t *testing.T) {
 	// req: P-013
 	for _, at := range []string{"open", "read", "reject", "acknowledge", "open sink", "publish"} {
 		t.Run(at, func(t *testing.T) {
@@ -82,7 +83,7 @@ func TestPanicEndsTheIncarnationOnly(t *testing.T) {
 			} else {
 				defer survivingSource(t, h, at).Close()
 			}
-			if st := h.Status()[0]; st.Restarts != 1 || st.Reason != "panic: told to" || !closed.Load() {
+			if st := h.Status()[0]; st.Restarts != 0 || !closed.Load() {
 				t.Errorf("%+v, closed %v", st, closed.Load())
 			}
 		})
@@ -95,7 +96,9 @@ func survivingSink(t *testing.T, h *supervise.Host, at string) *conformance.Sink
 		s.State(connector.Open)
 		s.Offer("a")
 	}
-	s.State(connector.Lost)
+	if st := s.State(connector.Lost); !strings.Contains(st.Detail, "panic: told to") {
+		t.Errorf("%+v", st)
+	}
 	s.State(connector.Open)
 	s.Write("a") // fails if the attempt that panicked was answered
 	return s
@@ -110,7 +113,9 @@ func survivingSource(t *testing.T, h *supervise.Host, at string) *conformance.So
 	case "acknowledge":
 		s.Session.Acknowledge(1, []byte(s.Take(1)[0].Position))
 	}
-	s.State(connector.Lost)
+	if st := s.State(connector.Lost); !strings.Contains(st.Detail, "panic: told to") {
+		t.Errorf("%+v", st)
+	}
 	if epoch := s.State(connector.Open).Epoch; s.Take(1)[0].Epoch != epoch {
 		t.Error("a row of the call that panicked was delivered")
 	}

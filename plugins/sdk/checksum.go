@@ -20,7 +20,8 @@ type ChecksumRequest struct {
 
 // Checksum implements the control service.
 func (s *Server) Checksum(ctx context.Context, r *pluginv1.ChecksumRequest) (*pluginv1.ChecksumReply, error) {
-	if _, err := s.ready(); err != nil {
+	env, err := s.ready()
+	if err != nil {
 		return nil, err
 	}
 	if s.connector.Checksum == nil {
@@ -31,7 +32,7 @@ func (s *Server) Checksum(ctx context.Context, r *pluginv1.ChecksumRequest) (*pl
 	if err := json.Unmarshal(r.GetScan(), &request.Scan); err != nil {
 		return nil, err
 	}
-	page, err := s.connector.Checksum(ctx, request)
+	page, err := recovered(ctx, recovery{env.Log, s.panicked}, s.connector.Checksum, request)
 	if err != nil {
 		return &pluginv1.ChecksumReply{Refusal: refusal(err)}, nil
 	}

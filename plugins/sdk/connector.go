@@ -37,7 +37,7 @@ type Environment struct {
 	Private []string
 	// MaxPayload is the maximum size of a payload in bytes.
 	MaxPayload int
-	// Log writes to the host's log.
+	// Log writes to the host's log, at the host's level. Records name the ingestor or emitter.
 	Log *slog.Logger
 	// Lease reports whether this source or sink may still work. It is nil on a standalone node.
 	Lease *Lease
@@ -155,7 +155,8 @@ type Source interface {
 	Open(ctx context.Context, r SourceRequest) (SourceOpened, error)
 	// Read adds rows to b. It may block until the first row is available, and may return before b
 	// is full. It must not add rows once [Batch.Full] reports true, because the host's flow control
-	// counts rows.
+	// counts rows. While it adds nothing and skips nothing, calls back off to one in 32 ms, unless the
+	// descriptor sets Source.Blocking.
 	//
 	// Read returns io.EOF when all input has been delivered. An unbounded source (FOLLOW) returns
 	// io.EOF at the end of one part of its input, to be reopened after that part's last position.

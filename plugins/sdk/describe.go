@@ -36,7 +36,7 @@ func (s *Server) Describe(ctx context.Context, r *pluginv1.DescribeRequest) (*pl
 		defer cancel()
 	}
 	request := DescribeRequest{Client: r.GetClient(), Options: r.GetOptions(), Format: r.GetFormat(), Environment: env}
-	catalog, err := s.connector.Describe(ctx, request)
+	catalog, err := recovered(ctx, recovery{env.Log, s.panicked}, s.connector.Describe, request)
 	if err != nil {
 		return &pluginv1.DescribeReply{Refusal: refusal(err)}, nil
 	}

@@ -19,6 +19,10 @@
 // goroutine at a time. A process may have several of them. Errors are transient unless they are
 // wrapped with [Definitive]: the host reopens the source or sink with backoff.
 //
+// A panic in a method is such an error too: the SDK logs its stack, discards the rows or answers of that
+// call, and calls Close. Release locks that several sources or sinks share with defer. A panic on
+// another goroutine ends the process, which usually serves one database.
+//
 // Standard output is reserved for the handshake, so the SDK redirects it to standard error. Write
 // logs to Environment.Log or to standard error. The host accepts lines of up to 64 KiB and drops
 // those that exceed its rate limit. Never log a payload or a secret.

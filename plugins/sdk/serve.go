@@ -51,14 +51,15 @@ func Serve(c Connector) {
 	if err != nil {
 		fail("control connection: %v", err)
 	}
-	server := NewServer(c, joinShared(data), slog.New(slog.NewJSONHandler(stderr, nil)))
+	level := new(slog.LevelVar)
+	server := NewServer(c, joinShared(data), slog.New(slog.NewJSONHandler(stderr, &slog.HandlerOptions{Level: level})))
 	go func() {
 		_ = server.Run()
 		leave(server.Stopped())
 	}()
 	plugin.Serve(&plugin.ServeConfig{
 		HandshakeConfig:  pluginv1.Handshake,
-		VersionedPlugins: pluginv1.Set(&processServer{server, stderr}),
+		VersionedPlugins: pluginv1.Set(&processServer{server, stderr, level}),
 		TLSProvider:      func() (*tls.Config, error) { return config, nil },
 		GRPCServer: func(options []grpc.ServerOption) *grpc.Server {
 			return grpc.NewServer(append(options, grpc.MaxRecvMsgSize(2*MaxPartitions*MaxPartitionBytes))...) // an open call holds all partitions
@@ -69,15 +70,17 @@ func Serve(c Connector) {
 }
 
 // processServer restores standard output and standard error, which go-plugin redirects to a gRPC
-// stream that the host does not read.
+// stream that the host does not read. It also applies the host's log level.
 type processServer struct {
 	*Server
 	stderr *os.File
+	level  *slog.LevelVar
 }
 
 // Configure is the host's first call, and runs after go-plugin has redirected the two files.
 func (s *processServer) Configure(ctx context.Context, r *pluginv1.ConfigureRequest) (*pluginv1.ConfigureReply, error) {
 	os.Stdout, os.Stderr = s.stderr, s.stderr
+	s.level.Set(slog.Level(r.GetLogLevel()))
 	return s.Server.Configure(ctx, r)
 }
 

@@ -3,6 +3,7 @@
 package sdk
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -20,6 +21,10 @@ import (
 // overhead is the space that a frame needs in addition to its largest payload, for the metadata,
 // position and columns of one row.
 const overhead = 1 << 20
+
+// maxFailureBytes limits the reason for which a channel has failed. The host shows 4 KiB of it, after
+// it has removed the secrets.
+const maxFailureBytes = 32 << 10
 
 // Defaults for settings that the host omits.
 const (
@@ -68,7 +73,7 @@ func NewServer(c Connector, data net.Conn, log *slog.Logger) *Server {
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.mu.channels = make(map[uint32]channel)
 	s.mu.leases = make(map[uint32]*Lease)
-	s.mu.env.Log = log
+	s.mu.env.Log = cmp.Or(log, slog.New(slog.DiscardHandler))
 	return s
 }
 

@@ -39,6 +39,7 @@ type sinkChannel struct {
 	// These are set before run. warnings is nil unless the host takes notices.
 	exactlyOnce bool
 	warnings    *Warnings
+	recovery    recovery
 
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -132,7 +133,7 @@ func (c *sinkChannel) run() {
 			break
 		}
 		if o.h.Kind != wire.KindSchema {
-			err = c.attempt(reader, o)
+			err = c.recovery.run(func() error { return c.attempt(reader, o) })
 		} else if reader, err = sinkReader(o.body.Bytes()); err != nil {
 			_ = c.fail(err.Error())
 		}
@@ -142,7 +143,13 @@ func (c *sinkChannel) run() {
 	if c.warnings != nil {
 		c.warnings.detach()
 	}
-	c.failed = errors.Join(drainSink(c.ctx, c.sink), c.sink.Close())
+	if isPanic(err) {
+		_ = c.fail(err.Error()) // in place of the attempt's answer
+		c.failed = c.recovery.run(c.sink.Close)
+	} else {
+		drainErr := c.recovery.run(func() error { return drainSink(c.ctx, c.sink) })
+		c.failed = errors.Join(drainErr, c.recovery.run(c.sink.Close))
+	}
 	_ = c.conn.Write(wire.Header{Kind: wire.KindClosed, Channel: c.id})
 }
 
@@ -205,7 +212,7 @@ func (c *sinkChannel) commit(o offer) error {
 
 // fail asks the host to close the channel and open another.
 func (c *sinkChannel) fail(reason string) error {
-	return c.conn.Write(wire.Header{Kind: wire.KindFailed, Channel: c.id}, []byte(reason[:min(len(reason), 4096)]))
+	return c.conn.Write(wire.Header{Kind: wire.KindFailed, Channel: c.id}, []byte(reason[:min(len(reason), maxFailureBytes)]))
 }
 
 func (c *sinkChannel) publish(reader *arrowipc.Reader, o offer, a *Answers) error {

@@ -25,16 +25,50 @@ func (s *Server) OpenSink(ctx context.Context, r *pluginv1.OpenSinkRequest) (*pl
 			Refusal: refusal(Definitive(fmt.Errorf("%s is not a sink", s.connector.Descriptor.Kind))),
 		}, nil
 	}
-	sink := s.connector.Sink()
-	_, stages := sink.(Stager)
-	_, checksRows := sink.(RowChecker)
-	if r.GetLease() != 0 {
-		sink = leasedSink{s.lease(r.GetChannel(), r.GetLease(), sink.Close), sink}
-	}
+	env.Log = env.Log.With(pluginv1.SinkLogKey, r.GetName())
+	recovery := recovery{env.Log, s.panicked}
 	request := sinkRequest(r, env)
 	request.Warnings = newWarnings(env.Log)
-	err = sink.Open(ctx, request)
+	var sink Sink
+	var reply *pluginv1.OpenSinkReply
+	err = recovery.run(func() (err error) {
+		plain := s.connector.Sink()
+		sink = plain
+		if r.GetLease() != 0 {
+			closeNow := func() error { return recovery.run(plain.Close) } // the lease calls it on its own goroutine
+			sink = leasedSink{s.lease(r.GetChannel(), r.GetLease(), closeNow), plain}
+		}
+		reply, err = openSink(ctx, sink, plain, request, r)
+		return err
+	})
+	if err != nil {
+		if sink != nil {
+			_ = recovery.run(sink.Close)
+		}
+		return &pluginv1.OpenSinkReply{Refusal: refusal(err)}, nil
+	}
+	c := newSinkChannel(s.ctx, s.conn, r.GetChannel(), sink)
+	c.exactlyOnce, c.recovery = r.GetExactlyOnce(), recovery
+	if r.GetNotices() {
+		c.warnings = request.Warnings
+	}
+	if !s.add(r.GetChannel(), c) {
+		_ = recovery.run(sink.Close)
+		return nil, status.Error(codes.FailedPrecondition, "the channel is in use, or the process is stopping")
+	}
+	go c.run()
+	return reply, nil
+}
+
+// openSink opens sink, and reads what the host wants to know about its target. plain is the same sink
+// without its lease, which shows the interfaces that it implements.
+func openSink(
+	ctx context.Context, sink, plain Sink, request SinkRequest, r *pluginv1.OpenSinkRequest,
+) (*pluginv1.OpenSinkReply, error) {
+	_, stages := plain.(Stager)
+	_, checksRows := plain.(RowChecker)
 	reply := &pluginv1.OpenSinkReply{Stages: stages || r.GetExactlyOnce(), ExactlyOnce: r.GetExactlyOnce()}
+	err := sink.Open(ctx, request)
 	if err == nil && r.GetExactlyOnce() {
 		reply.Token, err = readToken(ctx, sink, r.GetExpectedToken())
 	}
@@ -49,21 +83,7 @@ func (s *Server) OpenSink(ctx context.Context, r *pluginv1.OpenSinkRequest) (*pl
 	if err == nil {
 		err = ctx.Err() // the host gave up meanwhile
 	}
-	if err != nil {
-		_ = sink.Close()
-		return &pluginv1.OpenSinkReply{Refusal: refusal(err)}, nil
-	}
-	c := newSinkChannel(s.ctx, s.conn, r.GetChannel(), sink)
-	c.exactlyOnce = r.GetExactlyOnce()
-	if r.GetNotices() {
-		c.warnings = request.Warnings
-	}
-	if !s.add(r.GetChannel(), c) {
-		_ = sink.Close()
-		return nil, status.Error(codes.FailedPrecondition, "the channel is in use, or the process is stopping")
-	}
-	go c.run()
-	return reply, nil
+	return reply, err
 }
 
 func sinkRequest(r *pluginv1.OpenSinkRequest, env Environment) SinkRequest {

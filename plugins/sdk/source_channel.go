@@ -52,6 +52,7 @@ type sourceChannel struct {
 	fetched  bool   // a poll has succeeded, and Read has not returned io.EOF since
 	reopen   bool   // the last poll has asked for a new source
 	polling  bool   // the host waits for the end of a poll
+	idle     idleBackoff
 
 	mu struct {
 		sync.Mutex
@@ -166,14 +167,15 @@ func (c *sourceChannel) end(ctx context.Context) error {
 func (c *sourceChannel) run() {
 	defer close(c.done)
 	defer c.cancel()
-	err := c.loop()
+	err := c.recovery.run(c.loop)
 	close(c.served)
 	if err != nil && c.ctx.Err() == nil {
 		h := wire.Header{Kind: wire.KindFailed, Channel: c.id}
 		if IsDefinitive(err) {
 			h.Flags = wire.FlagDefinitive
 		}
-		_ = c.conn.Write(h, []byte(err.Error()))
+		reason := err.Error()
+		_ = c.conn.Write(h, []byte(reason[:min(len(reason), maxFailureBytes)]))
 	}
 	<-c.ctx.Done()
 	c.failed = c.close()
@@ -347,9 +349,17 @@ func (c *sourceChannel) beginRead() (context.Context, context.CancelFunc) {
 }
 
 func (c *sourceChannel) read(ctx context.Context, cancel context.CancelFunc) error {
-	err := c.call(ctx, func(ctx context.Context) error { return c.source.Read(ctx, c.batch) })
+	var err error
+	if c.idle.wait(ctx) {
+		err = c.call(ctx, func(ctx context.Context) error { return c.source.Read(ctx, c.batch) })
+	}
 	interrupted, ended := ctx.Err() != nil, errors.Is(err, io.EOF)
 	cancel()
+	if c.terms.Blocking || ended || c.batch.Rows() > 0 || len(c.batch.notices) > 0 {
+		c.idle = idleBackoff{}
+	} else if !interrupted {
+		c.idle.emptyReads++
+	}
 	c.mu.Lock()
 	c.mu.interrupt = nil
 	c.mu.Unlock()

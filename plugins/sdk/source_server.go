@@ -17,20 +17,14 @@ import (
 	pluginv1 "github.com/nervix-go/nervix/plugins/proto/v1"
 )
 
-// RecoverSources makes a panic in a method of a source fail that call instead of ending the process.
-// panicked is called on the panicking goroutine. RecoverSources must be called before Run.
-func (s *Server) RecoverSources(panicked func(value any)) { s.panicked = panicked }
-
-// guard calls the methods of one source under its lease, and recovers from panics if the server
-// does.
+// guard calls the methods of one source under its lease.
 type guard struct {
 	source   Source
-	lease    *Lease    // nil on a node without peers
-	panicked func(any) // nil lets a panic continue
+	lease    *Lease // nil on a node without peers
+	recovery recovery
 }
 
-func (g *guard) call(ctx context.Context, method func(context.Context) error) (err error) {
-	defer g.catch(&err)
+func (g *guard) call(ctx context.Context, method func(context.Context) error) error {
 	if g.lease != nil {
 		return g.lease.call(ctx, method)
 	}
@@ -44,20 +38,7 @@ func (g *guard) close() error {
 	return g.closeNow()
 }
 
-func (g *guard) closeNow() (err error) {
-	defer g.catch(&err)
-	return g.source.Close()
-}
-
-func (g *guard) catch(err *error) {
-	if g.panicked == nil {
-		return
-	}
-	if p := recover(); p != nil {
-		g.panicked(p)
-		*err = fmt.Errorf("panic: %v", p)
-	}
-}
+func (g *guard) closeNow() error { return g.recovery.run(g.source.Close) }
 
 // source returns an open source channel, or nil.
 func (s *Server) source(id uint32) *sourceChannel {
@@ -77,7 +58,15 @@ func (s *Server) OpenSource(ctx context.Context, r *pluginv1.OpenSourceRequest) 
 	if s.connector.Source == nil {
 		return &pluginv1.OpenSourceReply{Refusal: refusal(Definitive(fmt.Errorf("%s is not a source", d.Kind)))}, nil
 	}
-	g := &guard{source: s.connector.Source(), panicked: s.panicked}
+	env.Log = env.Log.With(pluginv1.SourceLogKey, r.GetName())
+	g := &guard{recovery: recovery{env.Log, s.panicked}}
+	err = g.recovery.run(func() error {
+		g.source = s.connector.Source()
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
 	if r.GetLease() != 0 {
 		g.lease = s.lease(r.GetChannel(), r.GetLease(), g.closeNow)
 	}
@@ -106,6 +95,9 @@ func (s *Server) OpenSource(ctx context.Context, r *pluginv1.OpenSourceRequest) 
 	}
 	if err != nil {
 		_ = g.close()
+		if isPanic(err) {
+			return nil, err
+		}
 		return &pluginv1.OpenSourceReply{Refusal: refusal(err)}, nil
 	}
 	omitted := func(name string) bool {
@@ -149,7 +141,7 @@ func (g *guard) open(ctx context.Context, terms *descriptor.Source, r SourceRequ
 		defer cancel()
 	}
 	err = g.call(ctx, func(ctx context.Context) (err error) {
-		opened, err = g.source.Open(ctx, r)
+		opened, err = recovered(ctx, g.recovery, g.source.Open, r)
 		return err
 	})
 	return opened, err

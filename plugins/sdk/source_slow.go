@@ -26,7 +26,7 @@ func (c *sourceChannel) acknowledge(ctx context.Context, position []byte) (err e
 	})
 	var overdue bool
 	func() {
-		// An in-process connector may panic, and the timer must not outlive the batch.
+		// Acknowledge may panic, and the timer must not outlive the batch.
 		defer func() {
 			overdue = !timer.Stop()
 			if overdue {

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"maps"
 	"os"
 	"os/exec"
@@ -36,6 +37,21 @@ type Installed struct {
 	Admit func(client map[string]string) error
 	// Unlisted keeps a connector that admits nobody out of the status.
 	Unlisted bool
+	// Shared makes all domains use one process, which runs until the host is closed. A connector without a
+	// Path is always shared.
+	Shared bool
+	// Domain is set by the host when it calls a Launcher. It is empty for a process of several domains.
+	Domain ident.Domain
+}
+
+func (c Installed) shared() bool { return c.Shared || c.Path == "" }
+
+// labeled adds the attributes that identify a process to a logger.
+func labeled(log *slog.Logger, kind string, domain ident.Domain) *slog.Logger {
+	if domain == "" {
+		return log.With("connector", kind)
+	}
+	return log.With("connector", kind, "domain", string(domain))
 }
 
 // Self is the Path of a connector inside this program. It leads to what runs, also after an upgrade has replaced the file.

@@ -20,17 +20,23 @@ const maxChecksumBytes = 128 << 20
 // Checksum starts a connector if necessary, and has it read a page of a table. The arguments are as
 // in sdk.ChecksumRequest. It makes one attempt, and its errors are free of secrets.
 func (h *Host) Checksum(
-	ctx context.Context, kind string, client, options map[string]string, scan descriptor.ChecksumScan,
+	ctx context.Context, domain ident.Domain, kind string, client, options map[string]string,
+	scan descriptor.ChecksumScan,
 ) (page descriptor.ChecksumPage, _ error) {
-	p, err := h.process(kind, client, ident.Ref{})
+	c, err := h.usable(kind, client, ident.Ref{})
 	if err != nil {
 		return page, err
 	}
 	// This adds the client's defaults. The options are those of a running source or sink.
-	client, _, err = checked(ident.Ref{}, p.kind.Descriptor.Client, nil, client, nil)
+	client, _, err = checked(ident.Ref{}, c.Descriptor.Client, nil, client, nil)
 	if err != nil {
 		return page, err
 	}
+	p, release, err := h.acquire(c, ident.Ref{Domain: domain})
+	if err != nil {
+		return page, err
+	}
+	defer release()
 	if why := p.forbidden(client, options); why != "" {
 		return page, errors.New(why)
 	}

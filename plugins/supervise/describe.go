@@ -21,13 +21,13 @@ const maxCatalogBytes = 64 << 20
 // Describe starts a connector if necessary, and asks it for the tables of a source. The arguments are as in
 // sdk.DescribeRequest. It makes one attempt, and its errors are free of secrets.
 func (h *Host) Describe(
-	ctx context.Context, kind string, client, options map[string]string, format string,
+	ctx context.Context, domain ident.Domain, kind string, client, options map[string]string, format string,
 ) (found descriptor.Catalog, _ error) {
-	p, err := h.process(kind, client, ident.Ref{})
+	c, err := h.usable(kind, client, ident.Ref{})
 	if err != nil {
 		return found, err
 	}
-	d := p.kind.Descriptor
+	d := c.Descriptor
 	if d.Source == nil || d.Traits == nil || !d.Traits.Describes {
 		return found, fmt.Errorf("connector %s cannot describe its source", kind)
 	}
@@ -35,6 +35,11 @@ func (h *Host) Describe(
 	if err != nil {
 		return found, err
 	}
+	p, release, err := h.acquire(c, ident.Ref{Domain: domain})
+	if err != nil {
+		return found, err
+	}
+	defer release()
 	if why := p.forbidden(client, options); why != "" {
 		return found, errors.New(why)
 	}
@@ -62,13 +67,12 @@ func (p *process) callOnce(ctx context.Context, call func(Control) (*pluginv1.Re
 	case first = <-waiter:
 	case <-ctx.Done():
 	}
-	kind := p.kind.Descriptor.Kind
 	if first.link == nil {
-		return fmt.Errorf("connector %s: %s", kind, p.secrets.Redact(first.reason))
+		return fmt.Errorf("connector %s: %s", p.kind, p.secrets.Redact(first.reason))
 	}
 	refusal, err := call(first.link.control)
 	if err != nil {
-		return fmt.Errorf("connector %s: %s", kind, p.secrets.Redact(whyNot(err)))
+		return fmt.Errorf("connector %s: %s", p.kind, p.secrets.Redact(whyNot(err)))
 	}
 	if refusal != nil {
 		return errors.New(refusal.GetMessage())

@@ -1,16 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package supervise runs connector processes, one per kind and node, and gives the nodes of a graph their sources and sinks
-// (host/operator/connector).
+// Package supervise runs connector processes, one for each kind and domain, and gives the operators of a
+// graph their sources and sinks (host/operator/connector).
 //
-// Parts: Catalogue reads the connectors directory. machine is the pure state machine of one process; process drives it. A Launcher
-// brings a process up: GoPlugin for real ones, plugins/inproc without a process. link is the data connection of one incarnation of the
-// process with its channels. A session is one source or sink of the graph: it outlives incarnations, opens a channel in each, and is
-// the only goroutine that calls the session's events.
+// A Host has these parts:
 //
-// The host never waits for a connector without a timeout, never trusts its data, and never treats a
-// row as delivered or rejected because a process died. If a connector violates the protocol, its
-// process is killed, reported, and restarted with backoff.
+//   - directory knows what is installed, and notices new builds and kinds.
+//   - pool assigns sources and sinks to processes, and stops the unused ones.
+//   - machine is the pure state machine of one process, and process drives it.
+//   - A Launcher starts one incarnation of a process: GoPlugin a real one, plugins/inproc one in the host.
+//   - link is the data connection of an incarnation, with its channels.
+//   - A session is one source or sink of the graph. It outlives incarnations and opens a channel in each.
+//     Only its goroutine calls the session's events.
 //
-// Goroutines: one per kind (process), one per incarnation for reading (link), one for pings, one per session. Host.Close ends all.
+// The host never waits for a connector without a timeout, never trusts its data, and never treats a row as
+// delivered or rejected because a process died. A violation of the protocol closes the channel on which it
+// occurs. The process is killed if the violation belongs to no channel, or if the process hangs or exceeds
+// its memory limit. Channels and processes are restarted with backoff.
+//
+// Each process, session, and link has a goroutine, and each incarnation has some for its pings and memory.
+// Host.Close ends all.
 package supervise

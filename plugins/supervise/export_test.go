@@ -33,3 +33,15 @@ func PatientPings(o Options) Options {
 	o.pingEvery, o.pingTimeout = 50*time.Millisecond, time.Minute
 	return o
 }
+
+// QuickIdle makes a host stop an unused process within moments.
+func QuickIdle(o Options) Options {
+	o.idleTimeout = 20 * time.Millisecond
+	return o
+}
+
+// LongDump makes a host wait for the stacks of a connector however slow the machine is.
+func LongDump(o Options) Options {
+	o.dumpGrace = time.Minute
+	return o
+}

@@ -28,7 +28,7 @@ import (
 // built holds the faulty connector under each of its names.
 var built string
 
-var kinds = []string{"faulty", "chatty", "dies", "liar", "ancient", "swapped", "silent", "quits", "vanishes", "pretends", "rambles"}
+var kinds = []string{"faulty", "chatty", "dies", "liar", "ancient", "swapped", "silent", "quits", "vanishes", "pretends", "rambles", "misnamed"}
 
 func TestMain(m *testing.M) {
 	if dir := os.Getenv("SUPERVISE_TEST_HOST"); dir != "" {
@@ -200,7 +200,7 @@ func TestSourceDiesAtEveryCall(t *testing.T) {
 					t.Errorf("epoch %d", st.Epoch)
 				}
 				until(src, before+1, "1000")
-				if st := statusOf(h, "faulty"); st.State != "running" || (how == "error") != (st.Restarts == 0) {
+				if st := statusOf(h, "faulty"); st.State != "running" || (how == "exit") == (st.Restarts == 0) {
 					t.Errorf("%+v", st)
 				}
 			})
@@ -266,7 +266,9 @@ func TestPanicText(t *testing.T) {
 			}
 			src.State(connector.Open)
 			book.await(t, "level=ERROR", "connector panicked", "panic: "+text, "goroutine ", "main.go:")
-			if st := statusOf(h, "faulty"); !strings.Contains(strings.Join(st.LastLines, "\n"), "goroutine ") || st.Restarts != 1 {
+			st := statusOf(h, "faulty")
+			crashed := strings.Contains(strings.Join(st.LastLines, "\n"), "goroutine ") && st.Restarts == 1
+			if crashed != (mode == "background_open") {
 				t.Errorf("%+v", st)
 			}
 		})
@@ -295,8 +297,12 @@ func TestOutputCannotHarm(t *testing.T) {
 
 func TestViolationsAreCutOff(t *testing.T) {
 	// req: P-012
-	for mode, text := range map[string]string{
-		"overdraw_read": "without credit", "huge_read": "the limit is", "stranger_read": "does not exist", "garbage_read": "reserved bytes", "unasked_read": "kind 5",
+	for mode, c := range map[string]struct {
+		text     string
+		restarts int // 1 if the frame belongs to no channel, or cannot be skipped
+	}{
+		"overdraw_read": {"without credit", 0}, "unasked_read": {"kind 5", 0},
+		"huge_read": {"the limit is", 1}, "stranger_read": {"does not exist", 1}, "garbage_read": {"reserved bytes", 1},
 	} {
 		t.Run(mode, func(t *testing.T) {
 			h, book := newHost(t)
@@ -305,8 +311,8 @@ func TestViolationsAreCutOff(t *testing.T) {
 			src.State(connector.Lost)
 			src.State(connector.Open)
 			until(src, 2, "1000")
-			book.await(t, "killing the connector", text)
-			if st := statusOf(h, "faulty"); st.Restarts != 1 {
+			book.await(t, c.text)
+			if st := statusOf(h, "faulty"); st.Restarts != c.restarts {
 				t.Errorf("%+v", st)
 			}
 		})
@@ -327,7 +333,10 @@ func TestWrongAnswersFailTheAttempt(t *testing.T) {
 			}
 			sink.State(connector.Open)
 			sink.Write("a", "b", "c")
-			book.await(t, "killing the connector")
+			book.await(t, "closing a channel that violates")
+			if st := statusOf(h, "faulty"); st.Restarts != 0 {
+				t.Errorf("%+v", st)
+			}
 		})
 	}
 }

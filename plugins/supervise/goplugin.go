@@ -15,6 +15,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"syscall"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/go-plugin"
@@ -63,7 +64,7 @@ func (g GoPlugin) Launch(ctx context.Context, c Installed) (Running, error) {
 		return nil, startFault(c, "data socket", err)
 	}
 	p := &osProcess{data: host}
-	log := g.Log.With("connector", c.Descriptor.Kind)
+	log := labeled(g.Log, c.Descriptor.Kind, c.Domain)
 	shared, sharedFile, err := wire.Share(host)
 	if err != nil {
 		log.Warn("cannot share memory with the connector; using the slower socket", "error", err)
@@ -223,6 +224,12 @@ func (p *osProcess) Reason() string { return p.runner.reasonText() }
 
 // LastLines implements Running.
 func (p *osProcess) LastLines() []string { return p.runner.log.lastLines() }
+
+// Killed implements Running.
+func (p *osProcess) Killed() bool { return signalOf(p.runner.cmd.ProcessState) == syscall.SIGKILL }
+
+// Quit implements Running.
+func (p *osProcess) Quit() { p.runner.quit() }
 
 // Terminate implements Running. TERM goes to the whole group: a child that ignores its parent's end should hear it as well.
 func (p *osProcess) Terminate() { p.runner.signal(true, 15) }

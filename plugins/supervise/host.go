@@ -3,13 +3,11 @@
 package supervise
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
-	"maps"
 	"slices"
-	"sort"
-	"sync"
 	"time"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
@@ -23,7 +21,16 @@ import (
 type Options struct {
 	// Connectors is what is installed, by kind: see Discover.
 	Connectors map[string]Installed
-	// Launcher starts them. Nil: GoPlugin with the system's temporary directory.
+	// Directory, unless empty, is where Discover has found them. The host then notices new builds and
+	// kinds there. Equip, unless nil, completes a new kind.
+	Directory string
+	Equip     func(Installed) Installed
+	// Processes is how many domains get their own process of one kind. All others share a further one.
+	// Zero: DefaultProcesses. Negative: none.
+	Processes int
+	// MemoryLimit is the Status.Memory above which a process is killed and restarted. Zero: none.
+	MemoryLimit int64
+	// Launcher starts the connectors. Nil: GoPlugin with the system's temporary directory.
 	Launcher Launcher
 	// FileRoot is the absolute directory below which file connectors stay; empty: no files.
 	FileRoot string
@@ -40,10 +47,10 @@ type Options struct {
 	// Log receives what connectors say and what happens to them. Nil: nothing is logged.
 	Log *slog.Logger
 
-	// pingEvery and pingTimeout are shorter in tests.
-	pingEvery, pingTimeout time.Duration
-	// stopGrace and startTimeout are longer in tests.
-	stopGrace, startTimeout time.Duration
+	// pingEvery, pingTimeout and idleTimeout are shorter in tests.
+	pingEvery, pingTimeout, idleTimeout time.Duration
+	// stopGrace, dumpGrace and startTimeout are longer in tests.
+	stopGrace, dumpGrace, startTimeout time.Duration
 }
 
 // ensureDefaults fills in zero values.
@@ -54,6 +61,11 @@ func (o *Options) ensureDefaults() {
 	if o.Upgrading == nil {
 		o.Upgrading = func() bool { return false }
 	}
+	if o.Equip == nil {
+		o.Equip = func(c Installed) Installed { return c }
+	}
+	o.Processes = cmp.Or(o.Processes, DefaultProcesses)
+	o.idleTimeout = cmp.Or(o.idleTimeout, idleTimeout)
 	if o.Launcher == nil {
 		o.Launcher = GoPlugin{Log: o.Log}
 	}
@@ -77,16 +89,12 @@ func (o *Options) ensureDefaults() {
 	}
 }
 
-// Host runs the connectors of one node. It implements connector.Sources and connector.Sinks. A process is started when its first
-// session opens and then kept. One that ended while no session was open is started again for the next.
+// Host runs the connectors of one node. It implements connector.Sources and connector.Sinks. A process is
+// started when its first session opens, and stopped a minute after its last one has closed.
 type Host struct {
-	o Options
-
-	mu struct {
-		sync.Mutex
-		processes map[string]*process
-		closed    bool
-	}
+	o         Options
+	directory directory
+	pool      pool
 }
 
 var (
@@ -98,20 +106,21 @@ var (
 func New(o Options) *Host {
 	o.ensureDefaults()
 	h := &Host{o: o}
-	h.mu.processes = make(map[string]*process)
+	h.directory.options, h.directory.kinds = &h.o, o.Connectors
+	h.pool.options, h.pool.directory, h.pool.restarts = &h.o, &h.directory, make(map[string]int)
 	return h
 }
 
 // Descriptor returns the descriptor of an installed kind, for the checks at CREATE.
 func (h *Host) Descriptor(kind string) (descriptor.Descriptor, bool) {
-	c, ok := h.o.Connectors[kind]
+	c, ok := h.directory.installed()[kind]
 	return c.Descriptor, ok
 }
 
 // Descriptors returns those of all installed kinds, to be read only.
 func (h *Host) Descriptors() map[string]*descriptor.Descriptor {
 	all := make(map[string]*descriptor.Descriptor)
-	for kind, c := range h.o.Connectors {
+	for kind, c := range h.directory.installed() {
 		all[kind] = &c.Descriptor
 	}
 	return all
@@ -119,35 +128,52 @@ func (h *Host) Descriptors() map[string]*descriptor.Descriptor {
 
 // Admit asks Installed.Admit of a kind.
 func (h *Host) Admit(kind string, client map[string]string) error {
-	if admit := h.o.Connectors[kind].Admit; admit != nil {
+	if admit := h.directory.installed()[kind].Admit; admit != nil {
 		return admit(client)
 	}
 	return nil
 }
 
-// Status lists the installed connectors by kind.
+// Status lists the processes, and the installed connectors that have none, sorted by kind and domain.
 func (h *Host) Status() []Status {
-	out := make([]Status, 0, len(h.o.Connectors))
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	for kind, c := range h.o.Connectors {
-		if p := h.mu.processes[kind]; p != nil {
-			out = append(out, p.status())
-		} else if !c.Unlisted {
-			out = append(out, Status{Kind: kind, State: idle.String()})
+	installed := h.directory.installed()
+	all, _ := h.pool.status()
+	for i, s := range all {
+		if s.PID == 0 {
+			all[i].Version = installed[s.Kind].Descriptor.Version
+		} else {
+			all[i].Memory = privateMemory(s.PID)
 		}
 	}
-	sort.Slice(out, func(i, j int) bool { return out[i].Kind < out[j].Kind })
-	return out
+	for kind, c := range installed {
+		if !c.Unlisted && !slices.ContainsFunc(all, func(s Status) bool { return s.Kind == kind }) {
+			all = append(all, Status{Kind: kind, Version: c.Descriptor.Version, State: idle.String()})
+		}
+	}
+	slices.SortStableFunc(all, func(a, b Status) int {
+		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Domain, b.Domain))
+	})
+	return all
+}
+
+// Restarts returns how often the processes of each kind have been restarted. The counts never decrease.
+func (h *Host) Restarts() map[string]int {
+	all, restarts := h.pool.status()
+	for _, s := range all {
+		restarts[s.Kind] += s.Restarts
+	}
+	for kind, c := range h.directory.installed() {
+		if _, counted := restarts[kind]; !counted && !c.Unlisted {
+			restarts[kind] = 0
+		}
+	}
+	return restarts
 }
 
 // Close stops every connector: ask, grace, TERM, KILL, about 3 s at most, or at once when ctx ends. Sessions should be closed before;
 // those that are not report Lost and stay so.
 func (h *Host) Close(ctx context.Context) error {
-	h.mu.Lock()
-	h.mu.closed = true
-	all := slices.Collect(maps.Values(h.mu.processes))
-	h.mu.Unlock()
+	all := h.pool.close()
 	for _, p := range all {
 		p.post(occurrence{e: evStop})
 	}
@@ -164,30 +190,30 @@ func (h *Host) Close(ctx context.Context) error {
 	return err
 }
 
-// process returns the running supervision of a kind.
-func (h *Host) process(kind string, client map[string]string, subject ident.Ref) (*process, error) {
-	c, ok := h.o.Connectors[kind]
+// usable returns the connector of a kind, or the reason why it cannot serve a client.
+func (h *Host) usable(kind string, client map[string]string, subject ident.Ref) (Installed, error) {
+	installed := h.directory.installed()
+	c, ok := installed[kind]
 	if !ok {
-		return nil, fault.New(fault.PluginUnknown, "supervise.Open", subject, "connector "+kind+" is not installed (installed: "+kindsOf(h.o.Connectors)+")", nil)
+		return c, fault.New(fault.PluginUnknown, "supervise.Open", subject,
+			"connector "+kind+" is not installed (installed: "+kindsOf(installed)+")", nil)
 	}
 	if err := h.Admit(kind, client); err != nil {
-		return nil, fault.New(fault.PluginOption, "supervise.Open", subject, "", err)
+		return c, fault.New(fault.PluginOption, "supervise.Open", subject, "", err)
 	}
 	if !c.Descriptor.Speaks() {
-		return nil, fault.New(fault.PluginProtocol, "supervise.Open", subject, protocolText(c.Descriptor), nil)
+		return c, fault.New(fault.PluginProtocol, "supervise.Open", subject, protocolText(c.Descriptor), nil)
 	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.mu.closed {
-		return nil, fault.New(fault.PluginStopped, "supervise.Open", subject, "", nil)
-	}
-	p := h.mu.processes[kind]
+	return c, nil
+}
+
+// acquire is pool.acquire for the domain of subject, with an error if the host is closed.
+func (h *Host) acquire(c Installed, subject ident.Ref) (_ *process, release func(), _ error) {
+	p, release := h.pool.acquire(c, subject.Domain)
 	if p == nil {
-		p = newProcess(c, h.o)
-		h.mu.processes[kind] = p
-		go p.run()
+		return nil, nil, fault.New(fault.PluginStopped, "supervise.Open", subject, "", nil)
 	}
-	return p, nil
+	return p, release, nil
 }
 
 // checked verifies CONFIG and options against the descriptor and fills in defaults.

@@ -30,7 +30,11 @@ type Running interface {
 	// Reason says why it is gone, valid after Exited; LastLines are its last log lines.
 	Reason() string
 	LastLines() []string
-	// Terminate and Kill do not block; Kill takes the whole process group.
+	// Killed reports whether SIGKILL has ended it. It is valid after Exited.
+	Killed() bool
+	// Quit asks it to print its stacks and exit. Quit, Terminate and Kill do not block; Kill takes the whole
+	// process group.
+	Quit()
 	Terminate()
 	Kill()
 	// Release frees what the host held for it, after Exited; it may block shortly.

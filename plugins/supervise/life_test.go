@@ -216,7 +216,7 @@ func TestStoppedConnectorIsNoticed(t *testing.T) {
 	}
 	src.State(connector.Lost)
 	src.State(connector.Open)
-	book.await(t, "no response to a ping")
+	book.await(t, "the node killed it: no response to a ping")
 }
 
 func TestStopDuringStart(t *testing.T) {

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 	pluginv1 "github.com/nervix-go/nervix/plugins/proto/v1"
 	"github.com/nervix-go/nervix/plugins/wire"
 )
@@ -24,7 +25,8 @@ type link struct {
 	running Running
 	control Control
 	conn    *wire.Conn
-	cut     func(reason string) // ends the incarnation
+	terms   *descriptor.Descriptor // of the build that runs
+	cut     func(reason string)    // ends the incarnation
 
 	leases   bool      // the connector takes lease frames; set before any session has the link
 	unfenced sync.Once // warns that it does not
@@ -70,6 +72,8 @@ type frame struct {
 	in   *inbound
 	h    wire.Header
 	body *memory.Buffer
+	// violation, if set, is why the frame was discarded. It is the last one of its channel.
+	violation error
 }
 
 func (f frame) release() {
@@ -125,7 +129,15 @@ func whyNot(err error) string {
 	if broken(err) || errors.As(err, new(*net.OpError)) {
 		return "the connection to it ended during a call"
 	}
-	return err.Error()
+	return status.Convert(err).Message()
+}
+
+// whyNotOpen is whyNot for an open call.
+func whyNotOpen(err error) string {
+	if status.Code(err) == codes.DeadlineExceeded || errors.Is(err, context.DeadlineExceeded) {
+		return fmt.Sprintf("its Open did not return within %v", callTimeout)
+	}
+	return whyNot(err)
 }
 
 // closeChannel asks the connector to let go and forgets the channel once it did, or could not be asked.
@@ -194,7 +206,8 @@ const (
 	maxAnswer = 16 << 20
 )
 
-// accept validates a header before its body is read.
+// accept validates a header before its body is read. It returns an error only for a frame that belongs to
+// no channel. Any other violation ends its channel, whose session is told.
 func (l *link) accept(h wire.Header) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -205,13 +218,22 @@ func (l *link) accept(h wire.Header) error {
 		}
 		return nil // closed by us while the frame was on its way
 	}
+	if err := in.check(h); err != nil {
+		delete(l.mu.channels, h.Channel)
+		in.deliver(frame{link: l, h: h, violation: err})
+	}
+	return nil
+}
+
+// check validates the header of a frame on the channel, and takes its credit. The caller holds link.mu.
+func (in *inbound) check(h wire.Header) error {
 	if queued, bytes := in.queued.Load(), in.queuedBytes.Load(); queued > maxQueued || bytes > maxQueuedBytes {
-		return fmt.Errorf("%w: %d frames with %d bytes wait on channel %d", wire.ErrViolation, queued, bytes, h.Channel)
+		return fmt.Errorf("%d frames with %d bytes are waiting", queued, bytes)
 	}
 	switch {
 	case h.Kind == wire.KindBatch && in.source:
 		if !in.spend(h) {
-			return fmt.Errorf("%w: a batch of %d rows and %d bytes on channel %d without credit", wire.ErrViolation, h.Arg, h.Length, h.Channel)
+			return fmt.Errorf("a batch of %d rows and %d bytes without credit", h.Arg, h.Length)
 		}
 	case h.Kind == wire.KindSchema && in.source, h.Kind == wire.KindFinished && in.source, h.Kind == wire.KindAnswer && !in.source,
 		h.Kind == wire.KindNotice, h.Kind == wire.KindFailed, h.Kind == wire.KindClosed:
@@ -220,10 +242,10 @@ func (l *link) accept(h wire.Header) error {
 			limit = maxAnswer
 		}
 		if h.Length > limit {
-			return fmt.Errorf("%w: a frame of kind %d with %d bytes", wire.ErrViolation, h.Kind, h.Length)
+			return fmt.Errorf("a frame of kind %d with %d bytes", h.Kind, h.Length)
 		}
 	default:
-		return fmt.Errorf("%w: a frame of kind %d on channel %d", wire.ErrViolation, h.Kind, h.Channel)
+		return fmt.Errorf("a frame of kind %d", h.Kind)
 	}
 	return nil
 }

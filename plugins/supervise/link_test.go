@@ -16,14 +16,14 @@ func TestFramesThatWaitAreBounded(t *testing.T) {
 		l.mu.channels = make(map[uint32]*inbound)
 		in := &inbound{source: kind == wire.KindNotice}
 		h := wire.Header{Kind: kind, Channel: l.open(in), Length: maxAnswer}
-		for l.accept(h) == nil {
+		for in.check(h) == nil {
 			in.count(h, 1)
 		}
 		if n := in.queued.Load(); n != maxQueuedBytes/maxAnswer+1 {
 			t.Errorf("%d frames of kind %d may wait", n, kind)
 		}
 		frame{in: in, h: h}.release()
-		if err := l.accept(h); err != nil {
+		if err := in.check(h); err != nil {
 			t.Errorf("after one was taken: %v", err)
 		}
 	}

@@ -27,7 +27,7 @@ const (
 	idle        state = iota // nobody needs the process
 	starting                 // the launcher is at work
 	running                  // configured; sessions may open channels
-	cutting                  // killed by us; waiting for its end
+	cutting                  // told to print its stacks and exit; killed when the timer fires
 	waiting                  // it ended by itself; backoff before the next start
 	retrying                 // the last start failed; backoff before the next
 	failed                   // the last start failed and nobody waits for another
@@ -49,7 +49,7 @@ const (
 	evStarted                  // handshake and configuration are done
 	evStartFailed              // the launch failed and left nothing running
 	evExited                   // the process is gone and reaped
-	evCut                      // it broke the protocol or hangs
+	evCut                      // it broke the protocol, hangs, or uses too much memory
 	evTimer                    // the armed timer fired
 	evUnwanted                 // it fired, and no session needs the process
 	evStop                     // orderly stop
@@ -69,12 +69,13 @@ const (
 	fxArm                  // arm the timer with machine.timer
 	fxDisarm               // disarm it
 	fxAsk                  // ask the process to stop
+	fxQuit                 // QUIT to the process
 	fxTerm                 // TERM to the process
 	fxKill                 // KILL to its process group
 	fxEnded                // nothing more will happen
 )
 
-var effectNames = [...]string{"start", "up", "down", "arm", "disarm", "ask", "term", "kill", "ended"}
+var effectNames = [...]string{"start", "up", "down", "arm", "disarm", "ask", "quit", "term", "kill", "ended"}
 
 func (f effect) String() string { return effectNames[f] }
 
@@ -87,6 +88,8 @@ const (
 	// stopGrace and termGrace bound the polite part of a stop: together below the 5 s within which a connector has to be gone.
 	stopGrace = 2 * time.Second
 	termGrace = time.Second
+	// dumpGrace is how long a process may print its stacks before it is killed.
+	dumpGrace = time.Second
 )
 
 // machine decides over one connector process. It is pure: the driver brings events and performs effects in their order.
@@ -97,9 +100,10 @@ type machine struct {
 	// restarts counts launches after the first.
 	restarts int
 
-	grace    time.Duration // how long asking lasts, stopGrace if zero
-	launches int
-	backoff  time.Duration
+	grace     time.Duration // how long asking lasts, stopGrace if zero
+	dumpGrace time.Duration // how long cutting lasts, dumpGrace if zero
+	launches  int
+	backoff   time.Duration
 }
 
 // step moves on one event. An event without an entry for the state is a defect of the driver; ok is false and nothing changes.
@@ -132,6 +136,8 @@ func (m *machine) duration() time.Duration {
 		return stableAfter
 	case asking:
 		return cmp.Or(m.grace, stopGrace)
+	case cutting:
+		return cmp.Or(m.dumpGrace, dumpGrace)
 	case terminating:
 		return termGrace
 	default: // waiting, retrying

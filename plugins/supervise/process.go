@@ -4,7 +4,6 @@ package supervise
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
 	"maps"
 	"slices"
@@ -12,7 +11,6 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
-	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	pluginv1 "github.com/nervix-go/nervix/plugins/proto/v1"
 )
@@ -24,22 +22,19 @@ const (
 	pingEvery    = 5 * time.Second
 )
 
-// process drives the machine of one connector kind. Its run goroutine is the only one that steps the machine.
+// process drives the machine of one connector process. Its run goroutine is the only one that steps the machine.
 type process struct {
-	kind       Installed
-	launcher   Launcher
-	configure  *pluginv1.ConfigureRequest
-	maxBody    int
-	pingEvery  time.Duration
-	pingLimit  time.Duration
-	stopGrace  time.Duration
-	startLimit time.Duration
-	log        *slog.Logger
-	secrets    *Secrets
-	upgrading  func() bool // see Options.Upgrading
+	kind      string
+	domain    ident.Domain // empty if several domains share the process
+	directory *directory
+	options   *Options
+	configure *pluginv1.ConfigureRequest
+	log       *slog.Logger
+	secrets   *Secrets
 
 	events *mailbox[occurrence]
-	done   chan struct{}
+	idle   *osclock.Alarm // fires when the process may have become unused
+	done   chan struct{}  // closed by the pool
 
 	// owned by run
 	m        machine
@@ -48,6 +43,8 @@ type process struct {
 	armed    bool
 	aborting context.CancelFunc // of the launch under way
 	workers  sync.WaitGroup
+	// killReason is why the current incarnation is being killed, if it is.
+	killReason string
 
 	mu struct {
 		sync.Mutex
@@ -55,6 +52,8 @@ type process struct {
 		ended    bool
 		sessions map[attached]struct{}
 		status   Status
+		// idleTimeout is how long the process is kept without a session.
+		idleTimeout time.Duration
 	}
 }
 
@@ -74,9 +73,15 @@ type occurrence struct {
 	err    error  // evStartFailed
 }
 
-// Status is one connector for `nervix status`.
+// Status is one connector process for `nervix status`.
 type Status struct {
-	Kind     string
+	Kind string
+	// Domain is empty if the process serves several domains, or if the kind has no process.
+	Domain ident.Domain
+	// Version is that of the running build, or else of the installed one.
+	Version string
+	// Memory is the resident memory in bytes, without files, shared memory and child processes.
+	Memory   int64
 	PID      int
 	State    string
 	Restarts int
@@ -86,23 +91,22 @@ type Status struct {
 	LastLines []string
 }
 
-func newProcess(c Installed, o Options) *process {
+func newProcess(kind string, domain ident.Domain, d *directory, o *Options) *process {
 	p := &process{
-		kind: c, secrets: o.Secrets, launcher: o.Launcher, maxBody: o.MaxBodyBytes, pingEvery: o.pingEvery,
-		pingLimit: o.pingTimeout, startLimit: o.startTimeout, upgrading: o.Upgrading,
-		stopGrace: o.stopGrace, m: machine{grace: o.stopGrace}, log: o.Log.With("connector", c.Descriptor.Kind),
+		kind: kind, domain: domain, directory: d, options: o, secrets: o.Secrets, log: labeled(o.Log, kind, domain),
+		m: machine{grace: o.stopGrace, dumpGrace: o.dumpGrace},
 		configure: &pluginv1.ConfigureRequest{
-			FileRoot: o.FileRoot, MaxBodyBytes: uint64(o.MaxBodyBytes), BatchBytes: uint64(o.BatchBytes), BatchRows: uint32(o.BatchRows),
-			PrivateFolders: o.Private, Notices: true,
+			FileRoot: o.FileRoot, MaxBodyBytes: uint64(o.MaxBodyBytes), BatchBytes: uint64(o.BatchBytes),
+			BatchRows: uint32(o.BatchRows), PrivateFolders: o.Private, Notices: true, LogLevel: int32(levelOf(o.Log)),
 		},
-		events: newMailbox[occurrence](), done: make(chan struct{}), alarm: osclock.NewAlarm(time.Hour),
-	}
-	if c.Launcher != nil {
-		p.launcher = c.Launcher
+		events: newMailbox[occurrence](), done: make(chan struct{}),
+		alarm: osclock.NewAlarm(time.Hour), idle: osclock.NewAlarm(time.Hour),
 	}
 	p.alarm.Stop()
+	p.idle.Stop()
 	p.mu.sessions = make(map[attached]struct{})
-	p.mu.status = Status{Kind: c.Descriptor.Kind, State: idle.String()}
+	p.mu.status = Status{Kind: kind, Domain: domain, State: idle.String()}
+	p.mu.idleTimeout = o.idleTimeout
 	return p
 }
 
@@ -134,6 +138,28 @@ func (p *process) detach(s attached) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	delete(p.mu.sessions, s)
+	p.idle.Reset(p.mu.idleTimeout)
+}
+
+// armIdle restarts the time after which an unused process is stopped.
+func (p *process) armIdle() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.idle.Reset(p.mu.idleTimeout)
+}
+
+func (p *process) setIdleTimeout(d time.Duration) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.mu.idleTimeout = d
+	p.idle.Reset(d)
+}
+
+// runsOtherThan reports whether an incarnation is up, and is of another build than c.
+func (p *process) runsOtherThan(c Installed) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.mu.up != nil && p.mu.up.terms.SHA256 != c.Descriptor.SHA256
 }
 
 func (p *process) wanted() bool {
@@ -153,9 +179,8 @@ func (p *process) status() Status {
 	return s
 }
 
-// run steps the machine until it ended.
-func (p *process) run() {
-	defer close(p.done)
+// run steps the machine until it has ended. It stops an unused process if retire returns true.
+func (p *process) run(retire func() bool) {
 	var spare []occurrence
 	for p.m.state != stopped {
 		select {
@@ -170,10 +195,15 @@ func (p *process) run() {
 				p.armed = false
 				p.handle(occurrence{e: evTimer})
 			}
+		case <-p.idle.C():
+			if retire() {
+				p.handle(occurrence{e: evStop})
+			}
 		}
 	}
 	p.events.close()
 	p.alarm.Stop()
+	p.idle.Stop()
 	p.workers.Wait()
 }
 
@@ -189,8 +219,15 @@ func (p *process) handle(o occurrence) {
 		p.log.Error("connector supervision: unexpected event", "state", p.m.state.String(), "event", o.e.String())
 		return
 	}
-	if o.e == evStarted {
-		p.link = o.link
+	switch {
+	case o.e == evStarted:
+		p.link, p.killReason = o.link, ""
+	case o.e == evCut && len(effects) == 0:
+		return // it is being killed already, or has ended
+	case o.e == evCut:
+		p.killReason = o.reason
+	case o.e == evExited && p.killReason != "":
+		o.reason = "the node killed it: " + p.killReason
 	}
 	p.note(o)
 	for _, fx := range effects {
@@ -205,7 +242,7 @@ func (p *process) note(o occurrence) {
 	s.State, s.Restarts = p.m.state.String(), p.m.restarts
 	switch o.e {
 	case evStarted:
-		s.PID = o.link.running.PID()
+		s.PID, s.Version = o.link.running.PID(), o.link.terms.Version
 	case evStartFailed:
 		s.Reason, s.PID, s.LastLines = o.reason, 0, saidBefore(o.err)
 	case evCut:
@@ -248,6 +285,8 @@ func (p *process) perform(fx effect, o occurrence) {
 		p.armed = false
 	case fxAsk:
 		p.ask()
+	case fxQuit:
+		p.link.running.Quit()
 	case fxTerm:
 		p.link.running.Terminate()
 	case fxKill:
@@ -259,117 +298,6 @@ func (p *process) perform(fx effect, o occurrence) {
 	case fxEnded:
 		p.announceEnd()
 	}
-}
-
-// launch runs on its own goroutine, bounded by startLimit, and reports.
-func (p *process) launch() {
-	deadline := osclock.After(p.startLimit)
-	ctx, cancel := osclock.WithTimeout(context.Background(), p.startLimit)
-	p.aborting = cancel
-	p.link = nil
-	p.workers.Go(func() {
-		defer cancel()
-		r, err := p.launcher.Launch(ctx, p.kind)
-		if err != nil {
-			if deadline.Left() <= 0 && fault.CodeOf(err) == fault.PluginStart {
-				err = p.timeoutFault(saidBefore(err))
-			}
-			p.post(occurrence{e: evStartFailed, reason: err.Error(), err: err})
-			return
-		}
-		var l *link
-		l = newLink(r, p.maxBody, func(reason string) { p.post(occurrence{e: evCut, link: l, reason: reason}) })
-		l.control = secretControl{l.control, p.secrets, &p.kind.Descriptor}
-		p.workers.Go(l.read)
-		if err := p.configureLink(ctx, l); err != nil {
-			late := deadline.Left() <= 0 && fault.CodeOf(err) == ""
-			r.Kill()
-			p.bury(l)
-			if late {
-				err = p.timeoutFault(r.LastLines())
-			} else {
-				err = p.configureFault(r, err)
-			}
-			p.post(occurrence{e: evStartFailed, reason: err.Error(), err: err})
-			return
-		}
-		p.post(occurrence{e: evStarted, link: l})
-		p.workers.Go(func() { p.ping(l) })
-		p.bury(l)
-		p.post(occurrence{e: evExited, link: l, reason: r.Reason()})
-	})
-}
-
-// bury waits for the end of an incarnation and of its reading goroutine.
-func (p *process) bury(l *link) {
-	<-l.running.Exited()
-	_ = l.conn.Close()
-	<-l.done
-	l.running.Release()
-}
-
-// configureLink makes the first call and compares capabilities with the descriptor.
-func (p *process) configureLink(ctx context.Context, l *link) error {
-	reply, err := l.control.Configure(ctx, p.configure)
-	if err != nil {
-		return err
-	}
-	l.leases, l.sinkControl = reply.GetLeases(), reply.GetSinkControl()
-	d := p.kind.Descriptor
-	if reply.GetKind() != d.Kind || reply.GetSource() != (d.Source != nil) || reply.GetSink() != (d.Sink != nil) {
-		return fault.New(fault.PluginDescriptor, "supervise.configure", ident.Ref{},
-			"connector "+d.Kind+" has capabilities that differ from its descriptor", nil)
-	}
-	return nil
-}
-
-// configureFault explains why a process that had shaken hands is not used; it is called after its end.
-func (p *process) configureFault(r Running, err error) error {
-	if fault.CodeOf(err) != "" {
-		return err
-	}
-	if broken(err) { // it had ended by itself
-		err = withOutput(fmt.Errorf("it exited immediately after starting (%s)", r.Reason()), r.LastLines())
-	}
-	return fault.New(fault.PluginStart, "supervise.configure", ident.Ref{}, "connector "+p.kind.Descriptor.Kind+": "+p.kind.Path, err)
-}
-
-// timeoutFault returns the error for a process that was not ready within startLimit. lines is its last output.
-func (p *process) timeoutFault(lines []string) error {
-	err := fmt.Errorf("it was not ready within %s and was killed; try again if the machine is short of CPU, memory "+
-		"or disk bandwidth, and otherwise check that the program is a connector and does not block at startup", p.startLimit)
-	return fault.New(fault.PluginStart, "supervise.launch", ident.Ref{},
-		"connector "+p.kind.Descriptor.Kind+": "+p.kind.Path, withOutput(err, lines))
-}
-
-// ping notices a process that hangs, or that lives on without its data socket.
-func (p *process) ping(l *link) {
-	ctx, cancel := context.WithCancel(context.Background())
-	defer cancel()
-	stop := make(chan struct{})
-	defer close(stop)
-	p.workers.Go(func() {
-		select {
-		case <-l.running.Exited():
-			cancel()
-		case <-stop:
-		}
-	})
-	deaf := false // seen at the ping before: a process that is just ending has a moment to do so
-	osclock.Every(ctx, p.pingEvery, func() {
-		if deaf {
-			l.cut("it closed its data socket and did not exit")
-			cancel()
-			return
-		}
-		deaf = l.over()
-		call, done := osclock.WithTimeout(ctx, p.pingLimit)
-		defer done()
-		if _, err := l.control.Ping(call, &pluginv1.PingRequest{}); err != nil && ctx.Err() == nil {
-			l.cut("no response to a ping within " + p.pingLimit.String())
-			cancel()
-		}
-	})
 }
 
 // kill is for a host that cannot wait any longer; the machine hears of it as the end of the process.
@@ -386,7 +314,7 @@ func (p *process) kill() {
 func (p *process) ask() {
 	l := p.link
 	p.workers.Go(func() {
-		ctx, cancel := osclock.WithTimeout(context.Background(), p.stopGrace)
+		ctx, cancel := osclock.WithTimeout(context.Background(), p.options.stopGrace)
 		defer cancel()
 		_, _ = l.control.Stop(ctx, &pluginv1.StopRequest{})
 		_ = l.conn.Close() // the SDK exits when the data socket ends

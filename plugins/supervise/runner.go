@@ -3,6 +3,7 @@
 package supervise
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -142,6 +143,7 @@ func (r *runner) readStdout(handshake *io.PipeWriter) {
 	readLines(&r.stdout, func(line []byte) {
 		if !passed && isHandshake(line) {
 			passed = true
+			line = bytes.TrimRight(line, "=") // go-plugin rejects the padding of the certificate's base64
 			_, _ = handshake.Write(append(line, '\n'))
 			return
 		}
@@ -197,11 +199,30 @@ func (r *runner) reap() {
 
 // crashed reports whether a process failed by itself instead of exiting cleanly or being killed.
 func crashed(state *os.ProcessState) bool {
+	signal := signalOf(state)
+	return state != nil && !state.Success() && signal != unix.SIGKILL && signal != unix.SIGTERM
+}
+
+// signalOf returns the signal that has ended a process, or -1.
+func signalOf(state *os.ProcessState) unix.Signal {
 	if state == nil {
-		return false
+		return -1
 	}
 	status, _ := state.Sys().(syscall.WaitStatus)
-	return !state.Success() && status.Signal() != unix.SIGKILL && status.Signal() != unix.SIGTERM
+	return status.Signal()
+}
+
+// quit sends SIGQUIT, at which a Go program prints the stacks of its goroutines and exits.
+func (r *runner) quit() {
+	select {
+	case <-r.exited:
+		return
+	default:
+	}
+	// Other programs would dump their core, which holds secrets and payloads.
+	_ = unix.Prlimit(r.pid, unix.RLIMIT_CORE, &unix.Rlimit{}, nil)
+	r.log.expectStacks()
+	r.signal(false, unix.SIGQUIT)
 }
 
 func (r *runner) reasonText() string {

@@ -4,12 +4,14 @@ package supervise
 
 import (
 	"context"
+	"fmt"
 	"sync"
 	"time"
 
 	"github.com/apache/arrow-go/v18/arrow"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
+	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/operator/connector"
 	pluginv1 "github.com/nervix-go/nervix/plugins/proto/v1"
 	"github.com/nervix-go/nervix/plugins/wire"
@@ -175,6 +177,18 @@ func (s *session) closeChannel(ctx context.Context) error {
 	l, channel := s.link, s.channel
 	s.channel = 0
 	return l.closeChannel(ctx, channel)
+}
+
+// closeViolated closes the channel after a violation of the protocol, and returns the reason to report. A
+// connector that does not close it in time is killed.
+func (s *session) closeViolated(subject ident.Ref, violation error) (reason string) {
+	s.p.log.Error("closing a channel that violates the data protocol", "operator", subject.String(), "reason", violation)
+	ctx, cancel := osclock.WithTimeout(context.Background(), callTimeout)
+	defer cancel()
+	if err := s.closeChannel(ctx); err != nil && ctx.Err() != nil {
+		s.link.cut(fmt.Sprintf("%s broke the data protocol and did not close within %v", subject, callTimeout))
+	}
+	return "connector " + s.p.kind + " broke the data protocol: " + violation.Error()
 }
 
 // shut is Close of both kinds of session.

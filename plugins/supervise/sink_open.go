@@ -8,35 +8,48 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/operator/connector"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
 
 // OpenSink implements connector.Sinks.
 func (h *Host) OpenSink(_ context.Context, plan connector.SinkPlan, events connector.SinkEvents) (connector.SinkSession, error) {
-	p, err := h.process(plan.Kind, plan.Client, plan.Emitter)
+	c, err := h.usable(plan.Kind, plan.Client, plan.Emitter)
 	if err != nil {
 		return nil, err
 	}
-	d := p.kind.Descriptor
-	if d.Sink == nil {
-		return nil, fault.New(fault.PluginRefused, "supervise.OpenSink", plan.Emitter,
-			"connector "+plan.Kind+" is not a sink", nil)
-	}
-	// The descriptor lacks this option, so that users cannot set it.
-	copies := plan.Options[bundled.CopiesOption]
-	hasCopies := copies != "" && d.Traits != nil && d.Traits.PendingCopies
-	if hasCopies {
-		plan.Options = maps.Clone(plan.Options)
-		delete(plan.Options, bundled.CopiesOption)
-	}
-	if plan.Client, plan.Options, err = checked(plan.Emitter, d.Client, d.Sink.Options, plan.Client, plan.Options); err != nil {
+	client, _, err := sinkOptions(&c.Descriptor, &plan)
+	if err != nil {
 		return nil, err
 	}
-	if hasCopies {
-		plan.Options[bundled.CopiesOption] = copies
+	p, release, err := h.acquire(c, plan.Emitter)
+	if err != nil {
+		return nil, err
 	}
-	s := newSinkSession(p, plan, events)
+	defer release()
+	s := newSinkSession(p, plan, client, events)
 	go s.run()
 	p.attach(s)
 	return s, nil
+}
+
+// sinkOptions is like sourceOptions.
+func sinkOptions(d *descriptor.Descriptor, plan *connector.SinkPlan) (client, options map[string]string, err error) {
+	if d.Sink == nil {
+		return nil, nil, fault.New(fault.PluginRefused, "supervise.OpenSink", plan.Emitter,
+			"connector "+plan.Kind+" is not a sink", nil)
+	}
+	// The descriptor lacks this option, so that users cannot set it.
+	options = plan.Options
+	copies := options[bundled.CopiesOption]
+	hasCopies := copies != "" && d.Traits != nil && d.Traits.PendingCopies
+	if hasCopies {
+		options = maps.Clone(options)
+		delete(options, bundled.CopiesOption)
+	}
+	client, options, err = checked(plan.Emitter, d.Client, d.Sink.Options, plan.Client, options)
+	if err == nil && hasCopies {
+		options[bundled.CopiesOption] = copies
+	}
+	return client, options, err
 }

@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"strconv"
 	"strings"
 	"time"
@@ -26,7 +25,7 @@ import (
 
 // attemptTimeout is how long an attempt may take before it is cancelled, unless the emitter or its
 // client sets a longer timeout. cancelGrace is how long the sink then has to return before its
-// process, which other emitters share, is killed.
+// process, which the emitters of its domain share, is killed.
 const attemptTimeout, cancelGrace = 60 * time.Second, 15 * time.Second
 
 // anyEpoch marks an attempt that is not bound to an epoch. Epochs count from 1.
@@ -68,11 +67,13 @@ type sinkSession struct {
 	warnings  []string // as last reported to events
 }
 
-func newSinkSession(p *process, plan connector.SinkPlan, events connector.SinkEvents) *sinkSession {
+// newSinkSession returns a session that is not attached yet. client is plan.Client with its defaults.
+func newSinkSession(
+	p *process, plan connector.SinkPlan, client map[string]string, events connector.SinkEvents,
+) *sinkSession {
 	s := &sinkSession{plan: plan, events: events, body: sinkBody{schema: plan.Schema()}, timeout: attemptTimeout}
-	s.body.lines = p.kind.Descriptor.Sink.Lines && s.body.plain()
 	// The sink's own timeouts must expire first, because their errors name the cause.
-	ms, _ := strconv.ParseInt(plan.Client[descriptor.TimeoutMS], 10, 32)
+	ms, _ := strconv.ParseInt(client[descriptor.TimeoutMS], 10, 32)
 	if own := max(plan.AckTimeout, time.Duration(ms)*time.Millisecond); own > 0 {
 		s.timeout = max(s.timeout, own, own+5*time.Second) // the sum may overflow
 	}
@@ -222,7 +223,13 @@ func (s *sinkSession) open() (ended bool) {
 		s.giveUp(leaseEnded)
 		return false
 	}
-	if why := s.p.forbidden(s.plan.Client, s.plan.Options); why != "" {
+	// The build may have changed since the session began.
+	client, options, err := sinkOptions(s.link.terms, &s.plan)
+	why := s.p.forbidden(client, options)
+	if err != nil {
+		why = err.Error()
+	}
+	if why != "" {
 		s.retry()
 		s.tell(connector.Failed, why)
 		return false
@@ -230,8 +237,9 @@ func (s *sinkSession) open() (ended bool) {
 	ctx, cancel := osclock.WithTimeout(s.life, callTimeout)
 	defer cancel()
 	l := s.link
+	s.body.lines = l.terms.Sink.Lines && s.body.plain()
 	channel := l.open(&inbound{deliver: s.deliver})
-	reply, err := l.control.OpenSink(ctx, s.request(channel))
+	reply, err := l.control.OpenSink(ctx, s.request(channel, client, options))
 	s.renewal.repeat()
 	s.missing = reply.GetRefusal().GetMissingTarget()
 	switch {
@@ -239,7 +247,7 @@ func (s *sinkSession) open() (ended bool) {
 		s.channel = channel
 	case err != nil:
 		_ = l.closeChannel(s.life, channel)
-		s.lose("connector " + s.plan.Kind + ": " + whyNot(err))
+		s.lose("connector " + s.plan.Kind + ": " + whyNotOpen(err))
 		s.retry()
 	case reply.GetRefusal() != nil:
 		l.forget(channel)
@@ -273,10 +281,11 @@ func (s *sinkSession) open() (ended bool) {
 	return false
 }
 
-func (s *sinkSession) request(channel uint32) *pluginv1.OpenSinkRequest {
+func (s *sinkSession) request(channel uint32, client, options map[string]string) *pluginv1.OpenSinkRequest {
 	p, f := &s.plan, s.plan.Format
 	r := &pluginv1.OpenSinkRequest{
-		Channel: channel, Client: p.Client, Options: p.Options, Lease: s.leaseFor(channel), Id: p.ID, Headers: p.Headers,
+		Channel: channel, Client: client, Options: options, Lease: s.leaseFor(channel), Id: p.ID, Headers: p.Headers,
+		Name:   string(p.Emitter.Name),
 		Format: &pluginv1.Format{Name: f.Name, Framing: string(f.Framing), Layout: f.Layout, Message: f.Message},
 		Mode:   string(p.Mode), Window: p.Window, AckTimeout: int64(p.AckTimeout), Pool: p.Pool, PoolMax: p.PoolMax,
 		ExactlyOnce: p.ExactlyOnce, Notices: true, CheckEmpty: p.CheckEmpty != nil && p.CheckEmpty(),
@@ -287,8 +296,6 @@ func (s *sinkSession) request(channel uint32) *pluginv1.OpenSinkRequest {
 	if p.Target != nil {
 		target := *p.Target
 		target.MayCreate = p.Written == nil || !p.Written()
-		r.Client = map[string]string{}
-		maps.Copy(r.Client, p.Client)
 		for key, value := range target.Source.Client {
 			r.Client[descriptor.SourceClientPrefix+key] = value
 		}
@@ -349,13 +356,13 @@ func (s *sinkSession) publish(attempt uint64, batches []arrow.RecordBatch) {
 	case err != nil:
 		s.refuse(attempt, fault.New(fault.PluginRefused, "supervise.Publish", s.plan.Emitter,
 			"the batch is empty or has the wrong schema", err))
-	case size > s.p.maxBody && len(ids) == 1: // no attempt can ever carry it, and it must not block later payloads
+	case size > s.p.options.MaxBodyBytes && len(ids) == 1: // no attempt can ever carry it, and it must not block later payloads
 		answer := connector.SinkAnswer{FirstID: ids[0], LastID: ids[0]}
 		answer.Rejected = fmt.Sprintf("the payload is too long for a connector: %d bytes in all, the limit is %d",
-			size, s.p.maxBody)
+			size, s.p.options.MaxBodyBytes)
 		s.emit(func() { s.events.SinkAnswered(attempt, []connector.SinkAnswer{answer}, nil) })
-	case size > s.p.maxBody:
-		err = fmt.Errorf("the batch has %d bytes, the limit is %d", size, s.p.maxBody)
+	case size > s.p.options.MaxBodyBytes:
+		err = fmt.Errorf("the batch has %d bytes, the limit is %d", size, s.p.options.MaxBodyBytes)
 		s.refuse(attempt, fault.New(fault.PluginRefused, "supervise.Publish", s.plan.Emitter, "", err))
 	case s.begin(attempt, false):
 		s.first, s.last = ids[0], ids[len(ids)-1]
@@ -373,18 +380,19 @@ func (s *sinkSession) receive(f frame) (ended bool) {
 	if f.link != s.link || f.h.Channel != s.channel || s.channel == 0 {
 		return false
 	}
-	switch f.h.Kind {
-	case wire.KindAnswer:
+	switch {
+	case f.violation != nil:
+		s.violated(f.violation)
+	case f.h.Kind == wire.KindAnswer:
 		return s.answered(f)
-	case wire.KindNotice:
+	case f.h.Kind == wire.KindNotice:
 		s.receiveNotice(f)
-	case wire.KindFailed:
-		s.giveUp(bodyText(f))
-		return s.closing
+	case f.h.Kind == wire.KindFailed:
+		s.giveUp(s.bodyText(f))
 	default:
 		s.violated(fmt.Errorf("a frame of kind %d", f.h.Kind))
 	}
-	return false
+	return s.closing && s.channel == 0
 }
 
 func (s *sinkSession) answered(f frame) (ended bool) {
@@ -402,13 +410,8 @@ func (s *sinkSession) answered(f frame) (ended bool) {
 		err = a.Within(s.first, s.last)
 	}
 	if err != nil {
-		// An answer for something that was not offered, or two, fails the attempt.
-		if s.pending {
-			s.pending = false
-			s.refuse(s.attempt, fault.New(fault.PluginViolation, "supervise.Publish", s.plan.Emitter, "", err))
-		}
 		s.violated(err)
-		return false
+		return s.closing
 	}
 	s.pending, s.armed = false, false
 	s.alarm.Stop()
@@ -443,9 +446,14 @@ func (s *sinkSession) answered(f frame) (ended bool) {
 	return s.closing && s.closeSink()
 }
 
+// violated fails the attempt in flight after a violation of the protocol, and opens another channel later.
 func (s *sinkSession) violated(err error) {
-	s.link.cut(fmt.Sprintf("%s: %v", s.plan.Emitter, err))
-	s.lose("connector " + s.plan.Kind + " broke the data protocol: " + err.Error())
+	if s.pending {
+		s.cancel() // the sink closes only after its attempt
+		s.refuse(s.attempt, fault.New(fault.PluginViolation, "supervise.Publish", s.plan.Emitter, "", err))
+	}
+	s.lose(s.closeViolated(s.plan.Emitter, err))
+	s.retry()
 }
 
 // AttemptFailure is the failure of an attempt as the sink told it.

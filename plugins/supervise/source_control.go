@@ -66,7 +66,10 @@ func (s *sourceSession) handleControl(n note) {
 // sendIntake leaves out sources that credit alone holds back well enough. A followed file, for one,
 // has to keep track of rotations during a pause.
 func (s *sourceSession) sendIntake() {
-	terms := s.p.kind.Descriptor.Source
+	if s.channel == 0 {
+		return
+	}
+	terms := s.link.terms.Source
 	if s.abilities.storesPositions || terms.Polled || len(terms.Quiesce) > 0 {
 		s.sendControl(&pluginv1.Control{Intake: s.intake})
 	}
@@ -88,7 +91,7 @@ func (s *sourceSession) requestReport() {
 	if s.abilities.reports && s.channel != 0 {
 		s.alarm.Reset(reportEvery)
 		s.armed = true
-		s.sendControl(&pluginv1.Control{Report: true, Upgrading: s.p.upgrading()})
+		s.sendControl(&pluginv1.Control{Report: true, Upgrading: s.p.options.Upgrading()})
 	}
 }
 

@@ -21,23 +21,22 @@ import (
 func (h *Host) OpenSource(
 	ctx context.Context, plan connector.SourcePlan, events connector.SourceEvents,
 ) (connector.SourceSession, error) {
-	p, err := h.process(plan.Kind, plan.Client, plan.Ingestor)
+	c, err := h.usable(plan.Kind, plan.Client, plan.Ingestor)
 	if err != nil {
 		return nil, err
 	}
-	d := p.kind.Descriptor
-	if d.Source == nil {
-		return nil, fault.New(fault.PluginRefused, "supervise.OpenSource", plan.Ingestor,
-			"connector "+plan.Kind+" is not a source", nil)
-	}
-	if plan.Client, plan.Options, err = checked(plan.Ingestor, d.Client, d.Source.Options,
-		plan.Client, plan.Options); err != nil {
+	if _, _, err := sourceOptions(&c.Descriptor, &plan); err != nil {
 		return nil, err
 	}
-	metadata, err := wantedMetadata(plan, d.Source.Metadata)
+	metadata, err := wantedMetadata(plan, c.Descriptor.Source.Metadata)
 	if err != nil {
 		return nil, err
 	}
+	p, release, err := h.acquire(c, plan.Ingestor)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
 	s := newSourceSession(p, plan, metadata, events)
 	if shown, ok := events.(connector.BackoffEvents); ok {
 		s.retrying = shown.SourceBackoff
@@ -56,14 +55,33 @@ func (h *Host) OpenSource(
 	return s, nil
 }
 
+// sourceOptions returns the CONFIG and the options of a plan with the defaults of a build, or the reason
+// why that build cannot serve the plan.
+func sourceOptions(d *descriptor.Descriptor, plan *connector.SourcePlan) (client, options map[string]string, _ error) {
+	if d.Source == nil {
+		return nil, nil, fault.New(fault.PluginRefused, "supervise.OpenSource", plan.Ingestor,
+			"connector "+plan.Kind+" is not a source", nil)
+	}
+	return checked(plan.Ingestor, d.Client, d.Source.Options, plan.Client, plan.Options)
+}
+
 // callOpen asks the connector to open the source where it is to resume.
 func (s *sourceSession) callOpen(ctx context.Context, l *link, channel uint32) (*pluginv1.OpenSourceReply, error) {
-	if why := s.p.forbidden(s.plan.Client, s.plan.Options); why != "" {
+	// The build may have changed since the session began. If it no longer fits, the session waits for another.
+	client, options, err := sourceOptions(l.terms, &s.plan)
+	if err == nil {
+		_, err = wantedMetadata(s.plan, l.terms.Source.Metadata)
+	}
+	if err != nil {
+		return &pluginv1.OpenSourceReply{Refusal: &pluginv1.Refusal{Message: err.Error()}}, nil
+	}
+	if why := s.p.forbidden(client, options); why != "" {
 		return &pluginv1.OpenSourceReply{Refusal: &pluginv1.Refusal{Message: why, Definitive: true}}, nil
 	}
 	r := openSourceRequest(&s.plan)
+	r.Client, r.Options = client, options
 	r.Channel, r.Identity, r.Position, r.Metadata = channel, s.identity, s.committed, s.usedMetadata()
-	r.Upgrading, r.HasRead, r.Ordered = s.p.upgrading(), s.plan.HasRead, s.plan.Ordered
+	r.Upgrading, r.HasRead, r.Ordered = s.p.options.Upgrading(), s.plan.HasRead, s.plan.Ordered
 	if s.plan.Partitions != nil {
 		all, err := s.plan.Partitions(ctx)
 		if err != nil {
@@ -92,7 +110,7 @@ func (s *sourceSession) callOpen(ctx context.Context, l *link, channel uint32) (
 	r.Lease = s.leaseFor(channel)
 	defer s.renewal.repeat()
 	reply, err := l.control.OpenSource(ctx, r)
-	if err == nil && (!reply.GetExtended() || s.p.kind.Descriptor.Source.Sequence == "") {
+	if err == nil && (!reply.GetExtended() || s.link.terms.Source.Sequence == "") {
 		reply.Changed = nil // the source has verified nothing
 		for _, p := range r.Verify {
 			reply.Changed = append(reply.Changed, p.GetNumber())
@@ -106,7 +124,7 @@ func openSourceRequest(p *connector.SourcePlan) *pluginv1.OpenSourceRequest {
 	f, q := p.Format, p.Quiesce
 	framing := cmp.Or(p.Framing, string(f.Framing))
 	r := &pluginv1.OpenSourceRequest{
-		Client: p.Client, Options: p.Options, Framing: framing, Extended: true, Id: p.ID, Name: string(p.Ingestor.Name),
+		Framing: framing, Extended: true, Id: p.ID, Name: string(p.Ingestor.Name),
 		Format:   &pluginv1.Format{Name: f.Name, Framing: framing, Layout: f.Layout, Message: f.Message},
 		Instance: uint32(p.Instance), Instances: uint32(p.Instances), Mode: string(p.Mode), StartSeek: p.Start.Seek,
 		Paths: p.Paths,
@@ -143,7 +161,7 @@ func partitionMessages(all []connector.Partition) (sent []*pluginv1.Partition) {
 func (s *sourceSession) usedMetadata() (names []string) {
 	for i, c := range s.metadata {
 		unused := s.plan.Metadata != nil && s.plan.Metadata[i].Unused && !s.plan.Metadata[i].Required
-		if !unused || c.Name == s.p.kind.Descriptor.Source.Sequence {
+		if !unused || c.Name == s.link.terms.Source.Sequence {
 			names = append(names, c.Name)
 		}
 	}
@@ -155,7 +173,7 @@ type abilities struct{ extended, storesPositions, fails, reports bool }
 
 // accept validates a successful reply and prepares for the frames that follow it.
 func (s *sourceSession) accept(reply *pluginv1.OpenSourceReply) (*sourceColumns, []connector.Partition, error) {
-	terms := s.p.kind.Descriptor.Source
+	terms := s.link.terms.Source
 	offered := terms.Metadata
 	s.abilities, s.layouts = abilities{}, layoutTable{}
 	if reply.GetExtended() {

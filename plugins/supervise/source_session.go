@@ -177,7 +177,7 @@ func (s *sourceSession) open() (ended bool) {
 		if s.attempts++; !s.answered && s.attempts >= openAttempts {
 			return s.refuse(s.exhausted(err))
 		}
-		s.lose("connector " + s.plan.Kind + ": " + whyNot(err))
+		s.lose("connector " + s.plan.Kind + ": " + whyNotOpen(err))
 		s.retry()
 	case reply.GetRefusal().GetDefinitive() && !(s.answered && refersToSecret(s.plan.Client)):
 		// A started source with a secret keeps trying instead: during a rotation, the file and the
@@ -212,7 +212,8 @@ func (s *sourceSession) exhausted(err error) error {
 	if s.lost != "" {
 		detail += " (" + s.p.secrets.Redact(s.lost) + ")"
 	}
-	return fault.New(fault.PluginExited, "supervise.OpenSource", s.plan.Ingestor, detail, err)
+	last := errors.New(s.p.secrets.Redact(whyNotOpen(err)))
+	return fault.New(fault.PluginExited, "supervise.OpenSource", s.plan.Ingestor, detail, last)
 }
 
 // refuse ends a session that never was: OpenSource returns the error, under the name of the ingestor.
@@ -258,7 +259,7 @@ func (s *sourceSession) opened(channel uint32, reply *pluginv1.OpenSourceReply) 
 	}
 	sequence := ""
 	if reply.GetExtended() {
-		sequence = s.p.kind.Descriptor.Source.Sequence
+		sequence = s.link.terms.Source.Sequence
 	}
 	s.state(connector.SourceStatus{
 		State: connector.Open, Epoch: s.epoch, Identity: s.identity, Restarted: reply.GetRestarted(), Detail: reply.GetDetail(),
@@ -309,6 +310,10 @@ func (s *sourceSession) receive(f frame) (ended bool) {
 	if f.link != s.link || f.h.Channel != s.channel || s.channel == 0 {
 		return false
 	}
+	if f.violation != nil {
+		s.violated(f.violation)
+		return false
+	}
 	switch f.h.Kind {
 	case wire.KindSchema:
 		if err := s.columns.schema(int(f.h.Count), f.body); err != nil {
@@ -336,7 +341,7 @@ func (s *sourceSession) receive(f frame) (ended bool) {
 		s.skipped = f.h.Arg
 		s.state(connector.SourceStatus{State: connector.Finished, Epoch: s.epoch, Identity: s.identity, Skipped: s.skipped})
 	case wire.KindFailed:
-		reason := bodyText(f)
+		reason := s.bodyText(f)
 		if f.h.Flags&wire.FlagDefinitive != 0 {
 			return s.fail(reason)
 		}
@@ -349,15 +354,16 @@ func (s *sourceSession) receive(f frame) (ended bool) {
 	return false
 }
 
-// violated cuts the connector off; noteDown follows.
+// violated ends the epoch after a violation of the protocol, and opens another later.
 func (s *sourceSession) violated(err error) {
-	s.link.cut(fmt.Sprintf("%s: %v", s.plan.Ingestor, err))
-	s.lose("connector " + s.plan.Kind + " broke the data protocol: " + err.Error())
+	s.lose(s.closeViolated(s.plan.Ingestor, err))
+	s.retry()
 }
 
-func bodyText(f frame) string {
+// bodyText returns the reason in a frame. It is redacted first, because truncation could split a secret.
+func (s *session) bodyText(f frame) string {
 	if f.body == nil {
 		return "no reason given"
 	}
-	return printable(f.body.Bytes(), maxLogged)
+	return printable([]byte(s.p.secrets.Redact(string(f.body.Bytes()))), maxLogged)
 }

@@ -83,6 +83,7 @@ func TestConnectorThatCannotStartRefusesSources(t *testing.T) {
 		{"dies", fault.PluginStart, []string{"panic: cannot even start", "exit status 2"}},
 		{"quits", fault.PluginStart, []string{"exit status 3", "first words", "no licence was found"}},
 		{"rambles", fault.PluginStart, []string{"no handshake received"}},
+		{"misnamed", fault.PluginStart, []string{"cannot connect to its control service", "valid for elsewhere, not localhost"}},
 		{"vanishes", fault.PluginStart, []string{"exit status 9", "that was all"}},
 	} {
 		t.Run(c.kind, func(t *testing.T) {
@@ -153,7 +154,7 @@ func ownBinary(t *testing.T) (h *supervise.Host, book *logBook, binary string, i
 		t.Fatal(problems)
 	}
 	book = &logBook{t: t.Output()}
-	h = supervise.New(supervise.Options{Connectors: installed, Log: slog.New(slog.NewTextHandler(book, nil))})
+	h = supervise.New(supervise.Options{Connectors: installed, Directory: dir, Log: slog.New(slog.NewTextHandler(book, nil))})
 	t.Cleanup(func() {
 		if err := h.Close(context.Background()); err != nil {
 			t.Error(err)

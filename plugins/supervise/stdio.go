@@ -42,6 +42,7 @@ type outputLog struct {
 		last     []string         // the last lines, for status
 		trace    []byte           // the output since the last line that looked like the start of a panic
 		traceEnd osclock.Deadline // trace is stale from then on
+		stacks   bool             // all further output is the stack dump that the host has asked for
 		tokens   float64
 		filled   vtime.Mono
 		dropped  uint64
@@ -87,6 +88,17 @@ func (s *outputLog) traceLocked(line []byte) {
 		}
 		s.mu.traceEnd = osclock.After(traceWindow)
 	}
+	s.appendTraceLocked(line)
+}
+
+// expectStacks collects the rest of the output for one record, which finish logs.
+func (s *outputLog) expectStacks() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.mu.stacks, s.mu.trace = true, nil
+}
+
+func (s *outputLog) appendTraceLocked(line []byte) {
 	if len(s.mu.trace)+len(line) < maxTrace {
 		s.mu.trace = append(append(s.mu.trace, line...), '\n')
 	}
@@ -96,6 +108,11 @@ func (s *outputLog) traceLocked(line []byte) {
 func (s *outputLog) line(b []byte) {
 	text := printable(b, maxLogged)
 	s.mu.Lock()
+	if s.mu.stacks {
+		s.appendTraceLocked(b)
+		s.mu.Unlock()
+		return
+	}
 	s.traceLocked(b)
 	if len(s.mu.last) == keptLines {
 		s.mu.last = append(s.mu.last[:0], s.mu.last[1:]...)
@@ -127,30 +144,58 @@ func (s *outputLog) admitLocked() (ok bool, dropped uint64) {
 	return ok, dropped
 }
 
-// emit logs a line of the SDK's logger with its level, anything else at INFO.
+// emit logs a JSON record with its level and labels, and any other line at INFO.
 func (s *outputLog) emit(b []byte, text string) {
-	var rec struct {
-		Level slog.Level `json:"level"`
-		Msg   string     `json:"msg"`
+	var record struct {
+		Level    slog.Level `json:"level"`
+		Msg      string     `json:"msg"`
+		Ingestor any        `json:"source_name"` // pluginv1.SourceLogKey
+		Emitter  any        `json:"sink_name"`   // pluginv1.SinkLogKey
+		Trace    any        `json:"trace"`
 	}
-	if len(b) > 0 && b[0] == '{' && json.Unmarshal(b, &rec) == nil && rec.Msg != "" {
-		s.log.Log(context.Background(), rec.Level, "connector: "+printable([]byte(rec.Msg), maxLogged), "line", text)
+	if len(b) == 0 || b[0] != '{' || json.Unmarshal(b, &record) != nil || record.Msg == "" {
+		s.log.Info(OutputMessage, "line", text)
 		return
 	}
-	s.log.Info(OutputMessage, "line", text)
+	var attrs []any
+	if name, _ := record.Ingestor.(string); name != "" {
+		attrs = append(attrs, "ingestor", printable([]byte(name), maxLogged))
+	}
+	if name, _ := record.Emitter.(string); name != "" {
+		attrs = append(attrs, "emitter", printable([]byte(name), maxLogged))
+	}
+	if trace, _ := record.Trace.(string); trace != "" && record.Level >= slog.LevelError {
+		attrs = append(attrs, "trace", trace) // longer than maxLogged
+	} else {
+		attrs = append(attrs, "line", text)
+	}
+	s.log.Log(context.Background(), record.Level, "connector: "+printable([]byte(record.Msg), maxLogged), attrs...)
+}
+
+// levelOf returns the lowest of the four named levels that a logger writes.
+func levelOf(log *slog.Logger) slog.Level {
+	for _, level := range []slog.Level{slog.LevelDebug, slog.LevelInfo, slog.LevelWarn} {
+		if log.Enabled(context.Background(), level) {
+			return level
+		}
+	}
+	return slog.LevelError
 }
 
 // finish is called once all output was read: if the process crashed after printing a stack trace,
-// it logs the trace at ERROR and returns its first line.
+// it logs the trace at ERROR and returns its first line. It also logs the stacks after expectStacks.
 func (s *outputLog) finish(crashed bool) (headline string) {
 	s.mu.Lock()
-	trace, dropped := string(s.mu.trace), s.mu.dropped
+	trace, dropped, stacks := string(s.mu.trace), s.mu.dropped, s.mu.stacks
 	s.mu.trace, s.mu.dropped = nil, 0
 	s.mu.Unlock()
 	if dropped > 0 {
 		s.log.Warn("connector logs too much, lines were dropped", "dropped", dropped)
 	}
-	if trace == "" || !crashed {
+	if trace != "" && stacks {
+		s.log.Error("stacks of the killed connector", "trace", trace)
+	}
+	if trace == "" || stacks || !crashed {
 		return ""
 	}
 	s.log.Error("connector panicked", "trace", trace)

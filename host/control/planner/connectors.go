@@ -27,7 +27,7 @@ func (all Connectors) Describe(client *ast.CreateClient) (*ast.CreateClient, fau
 	if bound.Descriptor = all[kind]; bound.Descriptor != nil {
 		return &bound, nil
 	}
-	hint := "put its binary and its descriptor in the connectors directory and restart; installed: " +
+	hint := "put its binary and its descriptor in the connectors directory; installed: " +
 		cmp.Or(strings.Join(slices.Sorted(maps.Keys(all)), ", "), "none")
 	return &bound, fault.Diagnostics{fault.At(fault.StageCheck, fault.PluginUnknown, client.Span, "no connector of kind `"+kind+"` is installed on this node", hint)}
 }

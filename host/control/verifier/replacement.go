@@ -129,7 +129,7 @@ func (t *table) checkSwapped(ctx context.Context) error {
 		defer cancel()
 		options := mirrors.WithTableName(sink.Options, r.NewName)
 		scan := descriptor.ChecksumScan{Target: true}
-		page, err := t.Connectors.Checksum(ctx, sink.Kind, t.emitter.Client.Config, options, scan)
+		page, err := t.Connectors.Checksum(ctx, t.domain.Name, sink.Kind, t.emitter.Client.Config, options, scan)
 		if err != nil {
 			return err
 		}

@@ -164,9 +164,10 @@ func (t *table) readPage(ctx context.Context, from side, cursor []byte, limit in
 	scan := t.scan
 	scan.Target, scan.Cursor, scan.Limit = from == sideTarget, cursor, limit
 	if scan.Target {
-		return t.Connectors.Checksum(ctx, t.emitter.Sink.Kind, t.emitter.Client.Config, t.emitter.Sink.Options, scan)
+		e := t.emitter
+		return t.Connectors.Checksum(ctx, t.domain.Name, e.Sink.Kind, e.Client.Config, e.Sink.Options, scan)
 	}
-	return t.Connectors.Checksum(ctx, t.source.Kind, t.source.Client, t.source.Options, scan)
+	return t.Connectors.Checksum(ctx, t.domain.Name, t.source.Kind, t.source.Client, t.source.Options, scan)
 }
 
 // A collector receives entries of package rowsum, which are valid only during the call.

@@ -35,7 +35,8 @@ type Engine interface {
 type Connectors interface {
 	connector.Sinks
 	Checksum(
-		ctx context.Context, kind string, client, options map[string]string, scan descriptor.ChecksumScan,
+		ctx context.Context, domain ident.Domain, kind string, client, options map[string]string,
+		scan descriptor.ChecksumScan,
 	) (descriptor.ChecksumPage, error)
 }
 

@@ -5,6 +5,7 @@
 package monitor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -38,7 +39,9 @@ type connectorReport struct {
 	State    string `json:"state"`
 	Restarts uint64 `json:"restarts"`
 	// Reason is present for a connector that cannot be started or is waiting for its next start.
-	Reason string `json:"reason,omitempty"`
+	Reason  string `json:"reason,omitempty"`
+	Domain  string `json:"domain,omitempty"`
+	Version string `json:"version,omitempty"`
 }
 
 // Status prints the node, its connectors, and the blocked operators of the cluster.
@@ -84,10 +87,11 @@ func statusTable(w io.Writer, r statusReport) error {
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintf(table, "NODE\tINCARNATION\tREVISION\tROLE\n%s\t%d\t%d\t%s\n", r.Node, r.Incarnation, r.Revision, r.Role)
 	if len(r.Connectors) > 0 {
-		fmt.Fprint(table, "\nCONNECTOR\tPID\tSTATE\tRESTARTS\n")
+		fmt.Fprint(table, "\nCONNECTOR\tPID\tSTATE\tRESTARTS\tDOMAIN\tVERSION\n")
 	}
 	for _, c := range r.Connectors {
-		fmt.Fprintf(table, "%s\t%d\t%s\t%d\n", plain.Line(c.Kind), c.PID, plain.Line(c.State), c.Restarts)
+		fmt.Fprintf(table, "%s\t%d\t%s\t%d\t%s\t%s\n", plain.Line(c.Kind), c.PID, plain.Line(c.State), c.Restarts,
+			plain.Line(cmp.Or(c.Domain, "-")), plain.Line(cmp.Or(c.Version, "-")))
 	}
 	pendingTable(table, r.Pending)
 	blockedTable(table, r)

@@ -76,7 +76,7 @@ func (s *Set) Beside(installed map[string]supervise.Installed, folder string, lo
 	}
 	maps.Copy(all, installed)
 	if c, ok := all[pipe.Kind]; ok {
-		all[pipe.Kind] = s.equip(c)
+		all[pipe.Kind] = s.Equip(c)
 	}
 	if s.PipeInside && !s.AllowExec && !replaced(folder, pipe.Kind) {
 		streams := pipeconn.Connector(pipeconn.Streams{In: os.Stdin, Out: cmp.Or(s.Stdout, os.Stdout)})

@@ -35,12 +35,16 @@ func pipeConnector() sdk.Connector {
 	return pipeconn.Connector(s)
 }
 
-// equip returns the connector of the kind pipe what the flags allow.
-func (s *Set) equip(c supervise.Installed) supervise.Installed {
+// Equip applies the flags to a connector of the kind pipe. It returns any other unchanged.
+func (s *Set) Equip(c supervise.Installed) supervise.Installed {
+	if c.Descriptor.Kind != pipe.Kind {
+		return c
+	}
 	c.Admit, c.Unlisted = s.admit, !s.AllowExec && s.Streams == nil
 	if s.Streams == nil {
 		return c
 	}
+	c.Shared = true // the streams can have one reader and one writer
 	var turns atomic.Int64
 	prepare := c.Prepare
 	c.Prepare = func(cmd *exec.Cmd) {

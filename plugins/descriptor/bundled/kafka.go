@@ -75,6 +75,7 @@ func Kafka() descriptor.Descriptor {
 		}, kafkaIgnoredKeys()...),
 		Environment: AWSEnvironment(),
 		Source: &descriptor.Source{
+			Blocking: true,
 			Options: []descriptor.Option{
 				topic,
 				{Name: "group", Type: text, Help: "the consumer group; without it, the domain stores the offsets"},

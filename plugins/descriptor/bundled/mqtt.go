@@ -25,6 +25,7 @@ func MQTT() descriptor.Descriptor {
 			descriptor.Option{Name: "client_id", Type: text},
 		),
 		Source: &descriptor.Source{
+			Blocking: true,
 			Options: []descriptor.Option{
 				{Name: "topic", Type: text, Required: true},
 				instancesOption,

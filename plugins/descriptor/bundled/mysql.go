@@ -21,6 +21,7 @@ func MySQL() descriptor.Descriptor {
 		},
 		Client: withTLS(addrOption("mysql://user:password@host:port/database?sslmode=verify-full")),
 		Source: &descriptor.Source{
+			Blocking: true,
 			Options: []descriptor.Option{
 				{Name: SnapshotOption, Type: descriptor.TypeBool, Help: "also read the existing rows"},
 				{Name: TableOption, Type: descriptor.TypeString, Help: "what a SQL table with a key follows"},

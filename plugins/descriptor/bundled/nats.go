@@ -20,6 +20,7 @@ func NATS() descriptor.Descriptor {
 		},
 		Client: withTLS(addrOption("nats://user:password@host:4222, or tls://")),
 		Source: &descriptor.Source{
+			Blocking: true,
 			Options: []descriptor.Option{
 				{Name: "subject", Type: text},
 				{Name: "queue_group", Type: text},

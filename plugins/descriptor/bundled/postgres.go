@@ -44,6 +44,7 @@ func Postgres() descriptor.Descriptor {
 			Help: "postgres://user:password@host:port/database?sslmode=verify-full, verify-ca, require or disable",
 		}),
 		Source: &descriptor.Source{
+			Blocking: true,
 			Options: []descriptor.Option{
 				{Name: "slot", Type: descriptor.TypeString, Required: true, Help: "logical replication slot with pgoutput"},
 				{Name: "publication", Type: descriptor.TypeString, Required: true},

@@ -20,6 +20,7 @@ func RabbitMQ() descriptor.Descriptor {
 		},
 		Client: withTLS(addrOption("amqp://user:password@host:5672/vhost, or amqps://")),
 		Source: &descriptor.Source{
+			Blocking: true,
 			Options: []descriptor.Option{
 				{Name: "queue", Type: text, Required: true},
 				instancesOption,

@@ -20,6 +20,7 @@ func Redis() descriptor.Descriptor {
 		},
 		Client: withTLS(addrOption("redis://user:password@host:6379/database, or rediss://")),
 		Source: &descriptor.Source{
+			Blocking: true,
 			Options: []descriptor.Option{
 				{Name: "channel", Type: text},
 				{Name: "key", Type: text},

@@ -45,6 +45,7 @@ func S3() descriptor.Descriptor {
 		),
 		Environment: AWSEnvironment(),
 		Source: &descriptor.Source{
+			Blocking: true,
 			Options: []descriptor.Option{
 				bucket, prefix,
 				{Name: descriptor.Follow, Type: descriptor.TypeBool, Default: "false", Help: "wait for new objects"},

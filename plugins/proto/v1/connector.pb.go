@@ -92,7 +92,9 @@ type ConfigureRequest struct {
 	// Absolute directories and files of the node, which no connector touches, also below file_root.
 	PrivateFolders []string `protobuf:"bytes,10,rep,name=private_folders,json=privateFolders,proto3" json:"private_folders,omitempty"`
 	// The host takes notice frames and keeps partitions.
-	Notices       bool `protobuf:"varint,11,opt,name=notices,proto3" json:"notices,omitempty"`
+	Notices bool `protobuf:"varint,11,opt,name=notices,proto3" json:"notices,omitempty"`
+	// The host discards log records below this level: -4 is debug, 0 info, 4 warn and 8 error.
+	LogLevel      int32 `protobuf:"zigzag32,12,opt,name=log_level,json=logLevel,proto3" json:"log_level,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -167,6 +169,13 @@ func (x *ConfigureRequest) GetNotices() bool {
 		return x.Notices
 	}
 	return false
+}
+
+func (x *ConfigureRequest) GetLogLevel() int32 {
+	if x != nil {
+		return x.LogLevel
+	}
+	return 0
 }
 
 type ConfigureReply struct {
@@ -1839,6 +1848,8 @@ type OpenSinkRequest struct {
 	Notices bool `protobuf:"varint,16,opt,name=notices,proto3" json:"notices,omitempty"`
 	// Asks for target_is_empty in the reply.
 	CheckEmpty bool `protobuf:"varint,17,opt,name=check_empty,json=checkEmpty,proto3" json:"check_empty,omitempty"`
+	// The emitter's name, for messages.
+	Name string `protobuf:"bytes,18,opt,name=name,proto3" json:"name,omitempty"`
 	// The end of the lease, in ns of CLOCK_BOOTTIME; 0: there is no lease.
 	Lease         int64 `protobuf:"varint,20,opt,name=lease,proto3" json:"lease,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1992,6 +2003,13 @@ func (x *OpenSinkRequest) GetCheckEmpty() bool {
 		return x.CheckEmpty
 	}
 	return false
+}
+
+func (x *OpenSinkRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
 }
 
 func (x *OpenSinkRequest) GetLease() int64 {
@@ -2827,7 +2845,7 @@ var File_connector_proto protoreflect.FileDescriptor
 
 const file_connector_proto_rawDesc = "" +
 	"\n" +
-	"\x0fconnector.proto\x12\x10nervix.plugin.v1\"\xd8\x01\n" +
+	"\x0fconnector.proto\x12\x10nervix.plugin.v1\"\xf5\x01\n" +
 	"\x10ConfigureRequest\x12\x1b\n" +
 	"\tfile_root\x18\x01 \x01(\tR\bfileRoot\x12$\n" +
 	"\x0emax_body_bytes\x18\x02 \x01(\x04R\fmaxBodyBytes\x12\x1f\n" +
@@ -2837,7 +2855,8 @@ const file_connector_proto_rawDesc = "" +
 	"batch_rows\x18\x04 \x01(\rR\tbatchRows\x12'\n" +
 	"\x0fprivate_folders\x18\n" +
 	" \x03(\tR\x0eprivateFolders\x12\x18\n" +
-	"\anotices\x18\v \x01(\bR\anotices\"\x8b\x01\n" +
+	"\anotices\x18\v \x01(\bR\anotices\x12\x1b\n" +
+	"\tlog_level\x18\f \x01(\x11R\blogLevel\"\x8b\x01\n" +
 	"\x0eConfigureReply\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x16\n" +
 	"\x06source\x18\x02 \x01(\bR\x06source\x12\x12\n" +
@@ -3027,7 +3046,7 @@ const file_connector_proto_rawDesc = "" +
 	"\x06detail\x18\x05 \x01(\tR\x06detail\"7\n" +
 	"\x03Gap\x12\x16\n" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\x12\x18\n" +
-	"\arecords\x18\x02 \x01(\x04R\arecords\"\xf0\x05\n" +
+	"\arecords\x18\x02 \x01(\x04R\arecords\"\x84\x06\n" +
 	"\x0fOpenSinkRequest\x12\x18\n" +
 	"\achannel\x18\x01 \x01(\rR\achannel\x12E\n" +
 	"\x06client\x18\x02 \x03(\v2-.nervix.plugin.v1.OpenSinkRequest.ClientEntryR\x06client\x12H\n" +
@@ -3048,7 +3067,8 @@ const file_connector_proto_rawDesc = "" +
 	"\x06target\x18\x0f \x01(\fR\x06target\x12\x18\n" +
 	"\anotices\x18\x10 \x01(\bR\anotices\x12\x1f\n" +
 	"\vcheck_empty\x18\x11 \x01(\bR\n" +
-	"checkEmpty\x12\x14\n" +
+	"checkEmpty\x12\x12\n" +
+	"\x04name\x18\x12 \x01(\tR\x04name\x12\x14\n" +
 	"\x05lease\x18\x14 \x01(\x03R\x05lease\x1a9\n" +
 	"\vClientEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +

@@ -22,6 +22,12 @@ const (
 	GuardFD = 4 // read end of a pipe that closes when the host is gone
 )
 
+// The keys with which a JSON log record of a connector names its source or sink.
+const (
+	SourceLogKey = "source_name"
+	SinkLogKey   = "sink_name"
+)
+
 // Handshake tells a connector that a Nervix host started it. The cookie is no secret.
 var Handshake = plugin.HandshakeConfig{
 	ProtocolVersion:  Version,

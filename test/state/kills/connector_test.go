@@ -77,3 +77,30 @@ func grep(text, word string) string {
 	}
 	return strings.Join(out, "\n")
 }
+
+func TestDomainsShareAConnectorProcessOnlyBeyondTheLimit(t *testing.T) {
+	// req: P-006 half: one process for each domain, not for each instance
+	t.Parallel()
+	for limit, want := range map[string][]string{"2": {"a", "b"}, "1": {"", "a"}, "0": {""}} {
+		root := t.TempDir()
+		nodes.WriteFile(t, root+"/in.ndjson", []byte(`{"id":1}`+"\n"))
+		n := nodes.Start(t, nodes.Options{Root: root, Flags: []string{"--connector-processes", limit}})
+		s := n.Dial()
+		for _, domain := range []string{"a", "b"} {
+			s.Do("CREATE DOMAIN "+domain+";", "USE "+domain+";", "CREATE SCHEMA item (id I64);",
+				"CREATE RELAY r SCHEMA item UNBRANCHED;",
+				"CREATE INGESTOR feed FROM FILE 'in.ndjson' FOLLOW DECODE JSON TO r;", "START;")
+		}
+		status, err := s.Status(t.Context())
+		nodes.NoError(t, err)
+		var domains []string
+		for _, c := range status.Connectors {
+			domains = append(domains, c.Domain)
+			nodes.Contains(t, n.Get("/metrics"), `nervix_connector_memory_bytes{domain="`+c.Domain+`",kind="file",node="n1"}`)
+		}
+		if !slices.Equal(domains, want) || len(nodes.ConnectorsOf(n.PID())) != len(want) {
+			t.Errorf("with a limit of %s: %+v", limit, status.Connectors)
+		}
+		n.Stop()
+	}
+}

@@ -13,6 +13,8 @@ type ConnectorStatusT struct {
 	Pid      uint64 `json:"pid"`
 	State    string `json:"state"`
 	Restarts uint64 `json:"restarts"`
+	Domain   string `json:"domain"`
+	Version  string `json:"version"`
 }
 
 func (t *ConnectorStatusT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
@@ -21,11 +23,21 @@ func (t *ConnectorStatusT) Pack(builder *flatbuffers.Builder) flatbuffers.UOffse
 	}
 	kindOffset := builder.CreateString(t.Kind)
 	stateOffset := builder.CreateString(t.State)
+	domainOffset := flatbuffers.UOffsetT(0)
+	if t.Domain != "" {
+		domainOffset = builder.CreateString(t.Domain)
+	}
+	versionOffset := flatbuffers.UOffsetT(0)
+	if t.Version != "" {
+		versionOffset = builder.CreateString(t.Version)
+	}
 	ConnectorStatusStart(builder)
 	ConnectorStatusAddKind(builder, kindOffset)
 	ConnectorStatusAddPid(builder, t.Pid)
 	ConnectorStatusAddState(builder, stateOffset)
 	ConnectorStatusAddRestarts(builder, t.Restarts)
+	ConnectorStatusAddDomain(builder, domainOffset)
+	ConnectorStatusAddVersion(builder, versionOffset)
 	return ConnectorStatusEnd(builder)
 }
 
@@ -34,6 +46,8 @@ func (rcv *ConnectorStatus) UnPackTo(t *ConnectorStatusT) {
 	t.Pid = rcv.Pid()
 	t.State = string(rcv.State())
 	t.Restarts = rcv.Restarts()
+	t.Domain = string(rcv.Domain())
+	t.Version = string(rcv.Version())
 }
 
 func (rcv *ConnectorStatus) UnPack() *ConnectorStatusT {
@@ -120,8 +134,24 @@ func (rcv *ConnectorStatus) MutateRestarts(n uint64) bool {
 	return rcv._tab.MutateUint64Slot(10, n)
 }
 
+func (rcv *ConnectorStatus) Domain() []byte {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(12))
+	if o != 0 {
+		return rcv._tab.ByteVector(o + rcv._tab.Pos)
+	}
+	return nil
+}
+
+func (rcv *ConnectorStatus) Version() []byte {
+	o := flatbuffers.UOffsetT(rcv._tab.Offset(14))
+	if o != 0 {
+		return rcv._tab.ByteVector(o + rcv._tab.Pos)
+	}
+	return nil
+}
+
 func ConnectorStatusStart(builder *flatbuffers.Builder) {
-	builder.StartObject(4)
+	builder.StartObject(6)
 }
 func ConnectorStatusAddKind(builder *flatbuffers.Builder, kind flatbuffers.UOffsetT) {
 	builder.PrependUOffsetTSlot(0, flatbuffers.UOffsetT(kind), 0)
@@ -134,6 +164,12 @@ func ConnectorStatusAddState(builder *flatbuffers.Builder, state flatbuffers.UOf
 }
 func ConnectorStatusAddRestarts(builder *flatbuffers.Builder, restarts uint64) {
 	builder.PrependUint64Slot(3, restarts, 0)
+}
+func ConnectorStatusAddDomain(builder *flatbuffers.Builder, domain flatbuffers.UOffsetT) {
+	builder.PrependUOffsetTSlot(4, flatbuffers.UOffsetT(domain), 0)
+}
+func ConnectorStatusAddVersion(builder *flatbuffers.Builder, version flatbuffers.UOffsetT) {
+	builder.PrependUOffsetTSlot(5, flatbuffers.UOffsetT(version), 0)
 }
 func ConnectorStatusEnd(builder *flatbuffers.Builder) flatbuffers.UOffsetT {
 	return builder.EndObject()

@@ -70,11 +70,13 @@ var Schema = verify.Schema{
 			{Name: "failed", Slot: 1, Kind: verify.KindScalar, Size: 4, Align: 4, ZeroDefault: true},
 			{Name: "operations", Slot: 2, Kind: verify.KindVector, Elem: verify.KindTable, Ref: 22},
 		}},
-		7: {Name: "ConnectorStatus", Slots: 4, Cost: 96, Fields: []verify.Field{
+		7: {Name: "ConnectorStatus", Slots: 6, Cost: 128, Fields: []verify.Field{
 			{Name: "kind", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "pid", Slot: 1, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
 			{Name: "state", Slot: 2, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},
 			{Name: "restarts", Slot: 3, Kind: verify.KindScalar, Size: 8, Align: 8, ZeroDefault: true},
+			{Name: "domain", Slot: 4, Kind: verify.KindString, MaxBytes: 255},
+			{Name: "version", Slot: 5, Kind: verify.KindString, MaxBytes: 255},
 		}},
 		8: {Name: "DetachDomainClockRequest", Slots: 1, Cost: 48, Fields: []verify.Field{
 			{Name: "domain", Slot: 0, Kind: verify.KindString, Rules: verify.Required | verify.Nonempty, MaxBytes: 255},

@@ -5,7 +5,13 @@
 package main
 
 import (
+	"bytes"
 	"context"
+	"crypto/ed25519"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/base64"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -93,6 +99,8 @@ func atStart(kind string) {
 		fmt.Fprintln(os.Stderr, "that was all")
 		fmt.Printf("%d|%d|unix|%s|grpc\n", plugin.CoreProtocolVersion, pluginv1.Version, socket)
 		os.Exit(9)
+	case "misnamed":
+		serveAs("elsewhere")
 	case "liar": // a descriptor of today, a handshake of another version
 		plugin.Serve(&plugin.ServeConfig{
 			HandshakeConfig: plugin.HandshakeConfig{ProtocolVersion: 99, MagicCookieKey: pluginv1.Handshake.MagicCookieKey, MagicCookieValue: pluginv1.Handshake.MagicCookieValue},
@@ -100,6 +108,33 @@ func atStart(kind string) {
 		})
 	}
 }
+
+// serveAs prints a handshake with a padded certificate for another name than localhost, and never returns.
+func serveAs(name string) {
+	public, private, _ := ed25519.GenerateKey(nil)
+	template := &x509.Certificate{DNSNames: []string{name}, NotAfter: time.Now().Add(time.Hour)}
+	var der []byte
+	for len(der)%3 == 0 { // its base64 then has padding
+		template.Subject.CommonName += "x"
+		der, _ = x509.CreateCertificate(rand.Reader, template, template, public, private)
+	}
+	socket := filepath.Join(os.Getenv(plugin.EnvUnixSocketDir), "misnamed")
+	listener, err := tls.Listen("unix", socket, &tls.Config{
+		Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: private}}, NextProtos: []string{"h2"},
+	})
+	if err != nil {
+		panic(err)
+	}
+	fmt.Printf("%d|%d|unix|%s|grpc|%s\n", plugin.CoreProtocolVersion, pluginv1.Version, socket, base64.StdEncoding.EncodeToString(der))
+	for {
+		if c, err := listener.Accept(); err == nil {
+			_, _ = io.Copy(io.Discard, c)
+		}
+	}
+}
+
+// leaked keeps the memory of the mode leak.
+var leaked []byte
 
 // fault runs the mode if it names the call.
 func fault(o map[string]string, call string) error {
@@ -126,6 +161,10 @@ func fault(o map[string]string, call string) error {
 	case "hang":
 		signal.Ignore(syscall.SIGTERM)
 		time.Sleep(time.Hour)
+	case "leak":
+		leaked = bytes.Repeat([]byte{1}, 128<<20)
+	case "quote":
+		panic("cannot log in with " + o["secret"])
 	case "flood":
 		go flood()
 	case "garbage":
@@ -189,6 +228,7 @@ type source struct {
 
 func (s *source) Open(_ context.Context, r sdk.SourceRequest) (sdk.SourceOpened, error) {
 	s.o = r.Options
+	r.Environment.Log.Debug("opening")
 	if len(r.Position) == 8 {
 		s.n = binary.LittleEndian.Uint64(r.Position)
 	}
@@ -234,6 +274,7 @@ type sink struct{ o map[string]string }
 
 func (s *sink) Open(_ context.Context, r sdk.SinkRequest) error {
 	s.o = r.Options
+	r.Environment.Log.Debug("opening")
 	return fault(s.o, "open")
 }
 
