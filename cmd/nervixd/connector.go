@@ -44,7 +44,8 @@ FILE is a JSON object:
   read            a command that prints the records that the sink has written
   values          optional constants for the VALUES that the sink declares
 
-These optional keys add checks of failures:
+These optional keys add checks:
+  key             the primary key of the sink's table, a text column
   expire          a command that removes the source's unread records
   corrupt         a command that adds a record that the source cannot read
   reject          a text for which the sink's system refuses a record
@@ -52,7 +53,8 @@ These optional keys add checks of failures:
                   accept them again
 
 A sink without payloads, such as postgres, writes each record to the column
-"payload".
+"payload". Each trait that the connector declares is checked, or listed as
+unchecked.
 
 Exit codes:
   0  all checks hold or do not apply

@@ -23,6 +23,9 @@ type Config struct {
 	Sink   Options `json:"sink"`
 	// Values overrides the constant VALUES of a sink that declares such columns.
 	Values Options `json:"values"`
+	// Key names the column of a sink's table that identifies a row. It gets a text for each record, and
+	// enables the check trait.changes.
+	Key string `json:"key"`
 	// Feed makes each line of its standard input a record of the source.
 	Feed Command `json:"feed"`
 	// Read prints all records that the sink has written, one per line.
@@ -46,7 +49,7 @@ func ParseConfig(text []byte) (c Config, err error) {
 	d.DisallowUnknownFields()
 	switch err := d.Decode(&c); {
 	case err != nil:
-		return c, fmt.Errorf("%w; expected a JSON object with kind, client, source, sink, values, feed, read, "+
+		return c, fmt.Errorf("%w; expected a JSON object with kind, client, source, sink, values, key, feed, read, "+
 			"expire, corrupt, reject, break and repair", err)
 	case c.Kind == "":
 		return c, errors.New("kind is required")
@@ -56,6 +59,8 @@ func ParseConfig(text []byte) (c Config, err error) {
 		return c, errors.New("a source needs feed, a command that takes records on standard input")
 	case c.Sink != nil && len(c.Read) == 0:
 		return c, errors.New("a sink needs read, a command that prints the records that arrived")
+	case c.Key == "payload":
+		return c, errors.New("key must be another column than payload")
 	case (len(c.Break) == 0) != (len(c.Repair) == 0):
 		return c, errors.New("break and repair must be given together")
 	}

@@ -48,6 +48,8 @@ type sink struct {
 	output    string
 	// bad has the records that contain Config.Reject, and whether each has been rejected.
 	bad map[int]bool
+	// changes is nil unless the sink is open for upserts. It has the records that are no inserts.
+	changes map[int]change
 	// beforeRetry, if set, runs once, after an attempt that left records unanswered.
 	beforeRetry func() error
 
@@ -65,7 +67,7 @@ func (s *sink) checks() []check {
 		{"sink.durable", "a record reported as delivered has left the process", "P-039", s.checkDurable},
 		{"sink.crash", "after SIGKILL, writing continues and earlier records remain", "P-041", s.checkCrash},
 	}
-	return append(slices.Insert(checks, 2, s.faultChecks()...), s.tokenChecks()...)
+	return slices.Concat(slices.Insert(checks, 2, s.faultChecks()...), s.changeChecks(), s.tokenChecks())
 }
 
 func (s *sink) checkWrite(ctx context.Context) error {
@@ -140,6 +142,9 @@ func (s *sink) open(ctx context.Context) (err error) {
 	columns := s.descriptor.Sink.Values
 	if s.descriptor.Sink.AnyValues {
 		columns, s.plan.Format.Name = []descriptor.Column{{Name: "payload", Type: descriptor.ColumnString}}, ""
+		if s.Key != "" {
+			columns = append(columns, descriptor.Column{Name: s.Key, Type: descriptor.ColumnString})
+		}
 	}
 	for _, c := range columns {
 		if base, optional := c.Base(); base == descriptor.ColumnString {
@@ -147,6 +152,10 @@ func (s *sink) open(ctx context.Context) (err error) {
 		} else if !optional {
 			return fmt.Errorf("only STRING values can be supplied, but %s is %s", c.Name, base)
 		}
+	}
+	if s.changes != nil {
+		s.plan.Options = s.upsertOptions()
+		s.plan.Values = append(s.plan.Values, types.Field{Name: descriptor.DeletedValue, Type: types.Of(types.Bool)})
 	}
 	s.inbox = newInbox()
 	s.session, err = s.host.OpenSink(ctx, s.plan, sinkEvents{s.inbox})
@@ -286,9 +295,15 @@ func (s *sink) batch(numbers []int, text string) arrow.RecordBatch {
 		b.Field(connector.SinkID).(*array.Uint64Builder).Append(uint64(n))
 		b.Field(connector.SinkPayload).(*array.BinaryBuilder).AppendString(payload)
 		for i, f := range s.plan.Values {
-			name := string(f.Name)
-			b.Field(connector.SinkValues + i).(*array.StringBuilder).Append(
-				cmp.Or(value, s.Values[name], defaultValues[name], s.id))
+			name, column := string(f.Name), b.Field(connector.SinkValues+i)
+			switch {
+			case name == descriptor.DeletedValue:
+				column.(*array.BooleanBuilder).Append(s.changes[n].deletes)
+			case name == s.Key && s.descriptor.Sink.AnyValues:
+				column.(*array.StringBuilder).Append(s.keyOf(n))
+			default:
+				column.(*array.StringBuilder).Append(cmp.Or(value, s.Values[name], defaultValues[name], s.id))
+			}
 		}
 	}
 	return b.NewRecordBatch()

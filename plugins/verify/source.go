@@ -34,14 +34,15 @@ const (
 // source stands in for an ingestor.
 type source struct {
 	*subject
-	session connector.SourceSession
-	inbox   inbox
-	status  connector.SourceStatus // of the current epoch; zero between epochs
-	trouble string
-	pending []delivery // unacknowledged, in order of arrival
-	acked   map[int]bool
-	fed     int // records so far
-	reports reports
+	session   connector.SourceSession
+	inbox     inbox
+	status    connector.SourceStatus // of the current epoch; zero between epochs
+	trouble   string
+	pending   []delivery // unacknowledged, in order of arrival
+	acked     map[int]bool
+	fed       int // records so far
+	reports   reports
+	sequences sequences
 
 	// What a node would store. The session reads partitions from its own goroutine.
 	identity, position []byte
@@ -53,18 +54,19 @@ type source struct {
 type delivery struct {
 	payload  string
 	position []byte
+	sequence int64 // 0 if the source declares none
 	records  []int // the records of this run in the payload
 }
 
 func (s *source) checks() []check {
-	return append([]check{
+	return slices.Concat([]check{
 		{"source.read", "every record is delivered, each at a position of its own", "P-016", s.checkRead},
 		{"source.reject", "a rejected record is redelivered unchanged", "P-023", s.checkReject},
 		{"source.resume", "after a restart, unacknowledged records are redelivered", "P-010", s.checkResume},
 		{"source.position", "after a restart, acknowledged records are not", "P-010", s.checkPosition},
 		{"source.crash", "after SIGKILL, unacknowledged records are redelivered", "P-007", s.checkCrash},
 		{"source.window", "reading continues with few unacknowledged records", "P-016", s.checkWindow},
-	}, s.faultChecks()...)
+	}, s.traitChecks(), s.faultChecks())
 }
 
 func (s *source) checkRead(ctx context.Context) error {
@@ -196,8 +198,14 @@ func (s *source) reopen(ctx context.Context, window int64) (err error) {
 		Kind: s.Kind, Client: s.Client, Options: s.Source, Format: lineFormat, Mode: descriptor.AckParallel,
 		Identity: s.identity, Position: s.position, Partitions: s.storedPartitions,
 		CreditBatches: 4, CreditBytes: 4 << 20, CreditRows: window,
-	}, sourceEvents{s.inbox})
+	}, sourceEvents{s.inbox, s.sequenceColumn()})
 	return err
+}
+
+// sequenceColumn returns the index of the declared sequence among the metadata, or -1.
+func (s *source) sequenceColumn() int {
+	terms := s.descriptor.Source
+	return slices.IndexFunc(terms.Metadata, func(c descriptor.Column) bool { return c.Name == terms.Sequence })
 }
 
 func (s *source) close(ctx context.Context) error {
@@ -282,6 +290,7 @@ func (s *source) receive(ctx context.Context) error {
 		s.pending = append(s.pending, e.rows...)
 		for i := len(s.pending) - len(e.rows); i < len(s.pending); i++ {
 			s.pending[i].records = s.numbers(s.pending[i].payload)
+			s.noteSequence(s.pending[i])
 		}
 		s.session.Grant(e.epoch, 1, e.bytes, 0)
 	case connector.Notice:
@@ -315,6 +324,7 @@ func (s *source) changeState(status connector.SourceStatus) error {
 	switch status.State {
 	case connector.Open:
 		s.status = status
+		s.sequences.beginEpoch()
 		s.reports.loss = s.reports.loss || status.Restarted && status.Detail != ""
 		if status.StoresPositions && !status.Partitioned {
 			s.identity = status.Identity
@@ -345,7 +355,10 @@ type batchEvent struct {
 }
 
 // sourceEvents implements connector.SourceEvents, connector.NoticeEvents and connector.GapEvents.
-type sourceEvents struct{ inbox }
+type sourceEvents struct {
+	inbox
+	sequenceColumn int
+}
 
 func (e sourceEvents) SourceState(s connector.SourceStatus)      { e.put(s) }
 func (e sourceEvents) SourceNotice(_ uint64, n connector.Notice) { e.put(n) }
@@ -359,6 +372,13 @@ func (e sourceEvents) SourceBatch(epoch uint64, batch arrow.RecordBatch, size in
 	rows := make([]delivery, payloads.Len())
 	for i := range rows {
 		rows[i] = delivery{payload: string(payloads.Value(i)), position: bytes.Clone(positions.Value(i))}
+	}
+	if e.sequenceColumn >= 0 {
+		if numbers, ok := batch.Column(connector.SourceMetadata + e.sequenceColumn).(*array.Int64); ok {
+			for i := range rows {
+				rows[i].sequence = numbers.Value(i)
+			}
+		}
 	}
 	e.put(batchEvent{epoch, size, rows})
 }

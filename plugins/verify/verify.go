@@ -77,6 +77,8 @@ var lineFormat = codec.Format{Name: "json"}
 
 // Run checks the connector of c.Kind, which host must have, and gives each check the timeout. It kills
 // the connector's process several times.
+//
+// Each trait that the descriptor declares gets a finding, which does not apply if there is no check for it.
 func Run(ctx context.Context, host *supervise.Host, c Config, timeout time.Duration) *checklist.Report {
 	s := &subject{Config: c, host: host, id: "nervix-verify-" + rand.Text()[:10]}
 	s.descriptor, _ = host.Descriptor(c.Kind)
@@ -102,6 +104,7 @@ func Run(ctx context.Context, host *supervise.Host, c Config, timeout time.Durat
 		_ = side.close(closing) // only still open after a failed check
 		cancel()
 	}
+	listUnchecked(report, s.descriptor)
 	return report
 }
 

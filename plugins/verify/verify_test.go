@@ -31,11 +31,19 @@ func TestMain(m *testing.M) {
 			Descriptor: descriptor.Descriptor{
 				Kind: "lines", Protocol: descriptor.Range{Min: 1, Max: 1},
 				Client: []descriptor.Option{{Name: "file", Type: descriptor.TypeString}, {Name: "defect", Type: descriptor.TypeString}},
-				Source: &descriptor.Source{Position: []string{"line"}, Finite: true}, Sink: &descriptor.Sink{Tokens: true},
+				Source: &descriptor.Source{
+					Position: []string{"line"}, Finite: true,
+					Metadata: []descriptor.Column{{Name: "n", Type: descriptor.ColumnI64}}, Sequence: "n",
+				},
+				Sink: &descriptor.Sink{Tokens: true}, Traits: &descriptor.Traits{Replayable: true},
 			},
 			Source: func() sdk.Source { return new(lineSource) },
 			Sink:   func() sdk.Sink { return new(lineSink) },
 		})
+	}
+	if len(os.Args) > 1 && os.Args[1] == "table" {
+		os.Args = slices.Delete(os.Args, 1, 2)
+		sdk.Serve(tableConnector())
 	}
 	os.Exit(m.Run())
 }
@@ -44,6 +52,7 @@ type lineSource struct {
 	defect string
 	lines  [][]byte
 	next   uint64
+	first  uint64 // next at Open
 }
 
 var opens int // in this process
@@ -57,6 +66,13 @@ func (s *lineSource) Open(_ context.Context, r sdk.SourceRequest) (sdk.SourceOpe
 			s.next++
 		}
 	}
+	if len(r.Position) == 0 && s.defect == "forgets what was read" {
+		if _, err := os.Stat(r.Client["file"] + ".read"); err == nil {
+			s.next = 1
+		}
+		err = os.WriteFile(r.Client["file"]+".read", nil, 0o600)
+	}
+	s.first = s.next
 	switch expired := slices.ContainsFunc(s.lines, func(line []byte) bool { return string(line) == "expired" }); {
 	case expired && s.defect == "refuses after a gap":
 		return sdk.SourceOpened{}, sdk.Definitive(errors.New("the position has expired"))
@@ -82,6 +98,7 @@ func (s *lineSource) Read(_ context.Context, b *sdk.Batch) error {
 			return io.EOF
 		}
 		b.Append(s.lines[s.next-1], binary.LittleEndian.AppendUint64(nil, s.next))
+		s.number(b, s.next)
 	}
 	return io.EOF
 }
@@ -92,7 +109,18 @@ func (s *lineSource) Reject(_ context.Context, position []byte, b *sdk.Batch) er
 		line++
 	}
 	b.Append(s.lines[line-1], position)
+	s.number(b, line)
 	return nil
+}
+
+func (s *lineSource) number(b *sdk.Batch, line uint64) {
+	switch s.defect {
+	case "numbers from each open":
+		line -= s.first
+	case "numbers all alike":
+		line = 1
+	}
+	b.SetInt64(0, int64(line))
 }
 
 func (*lineSource) Close() error { return nil }
@@ -181,6 +209,9 @@ func TestEachDefectFailsItsCheck(t *testing.T) {
 		{defect: "skips after a restart", want: "source.resume"},
 		{defect: "starts over", want: "source.position"},
 		{defect: "skips after a crash", want: "source.crash"},
+		{defect: "numbers from each open", want: "trait.sequence"},
+		{defect: "numbers all alike", want: "trait.sequence"},
+		{defect: "forgets what was read", want: "trait.replayable"},
 		{defect: "invents a gap", want: "source.intact"},
 		{defect: "stops at a bad line", want: "source.isolate"},
 		{defect: "hides a gap", want: "source.gap"},

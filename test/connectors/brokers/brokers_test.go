@@ -48,7 +48,8 @@ func TestVerify(t *testing.T) {
 		nodes.WriteFile(w.t, filepath.Join(dir, "verify.json"), config)
 		verify := fmt.Sprintf("cd %q && %q connector verify %q --config verify.json --timeout 4m",
 			dir, nodes.Built().Daemon, nodes.Built().Drivers)
-		if report := w.shell("", verify, ""); strings.Contains(report, "n/a ") {
+		if report := w.shell("", verify, ""); strings.Contains(report, "n/a   source.") ||
+			strings.Contains(report, "n/a   sink.") {
 			w.t.Fatal(report)
 		}
 	})

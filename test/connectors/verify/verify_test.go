@@ -26,12 +26,20 @@ func TestMain(m *testing.M) {
 type object = map[string]any
 
 // passes verifies a connector in dir. Every check must hold, except those with a prefix in skipped.
-func passes(t *testing.T, dir, program string, config object, skipped ...string) {
+// Those of traits need only not fail, and it returns the ones that hold.
+func passes(t *testing.T, dir, program string, config object, skipped ...string) (traits []string) {
 	t.Helper()
 	text, _ := json.Marshal(config)
 	nodes.WriteFile(t, filepath.Join(dir, "verify.json"), text)
 	run := nodes.Run(t, dir, "connector", "verify", program, "--config", "verify.json", "--format", "jsonl", "--timeout", "90s")
 	lines := strings.Split(strings.TrimSpace(run.Stdout), "\n")
+	isTrait := func(line string) bool { return strings.HasPrefix(line, `{"check":"trait.`) }
+	for _, line := range lines {
+		if isTrait(line) && strings.Contains(line, `"holds"`) {
+			traits = append(traits, strings.Split(line, `"`)[3])
+		}
+	}
+	lines = slices.DeleteFunc(lines, isTrait)
 	checks := 10
 	if config["reject"] != nil {
 		checks += 2
@@ -49,15 +57,19 @@ func passes(t *testing.T, dir, program string, config object, skipped ...string)
 			t.Errorf("%s: %v", line, err)
 		}
 	}
+	return traits
 }
 
 func TestFile(t *testing.T) {
 	for _, path := range []string{"in.ndjson", "in*.ndjson"} {
-		passes(t, t.TempDir(), nodes.Built().File, object{
+		traits := passes(t, t.TempDir(), nodes.Built().File, object{
 			"kind": "file", "client": object{"root": "."},
 			"source": object{"path": path, "follow": true}, "feed": "cat >>in.ndjson",
 			"sink": object{"path": "out.ndjson"}, "read": "cat out.ndjson",
 		})
+		if !slices.Equal(traits, []string{"trait.sequence", "trait.replayable"}) {
+			t.Errorf("the traits %v hold", traits)
+		}
 	}
 }
 
@@ -122,19 +134,22 @@ for f in admin.create_topics([NewTopic(name, 3) for name in ("in", "out")], requ
 
 func TestPostgres(t *testing.T) {
 	db := servers.Postgres(t)
-	if out, err := exec.Command(db.Psql, db.URL, "-c", "CREATE TABLE t (n serial, payload text CHECK (payload !~ 'bad text')); CREATE TABLE fed (payload json)",
+	if out, err := exec.Command(db.Psql, db.URL, "-c", "CREATE TABLE t (n serial, id text PRIMARY KEY, payload text CHECK (payload !~ 'bad text')); CREATE TABLE fed (payload json)",
 		"-c", "CREATE PUBLICATION fed FOR TABLE fed", "-c", "SELECT pg_create_logical_replication_slot('fed', 'pgoutput')",
 	).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	passes(t, t.TempDir(), nodes.Built().Drivers, object{
-		"kind": "postgres", "client": object{"addr": db.URL},
+	traits := passes(t, t.TempDir(), nodes.Built().Drivers, object{
+		"kind": "postgres", "client": object{"addr": db.URL}, "key": "id",
 		"sink": object{"table": "t"}, "read": []string{db.Psql, db.URL, "-Atc", "SELECT payload FROM t ORDER BY n"},
 		"reject": "bad text",
 		"break":  []string{db.Psql, db.URL, "-c", "SELECT setval('t_n_seq', 2147483647)"},
 		"repair": []string{db.Psql, db.URL, "-c", "SELECT setval('t_n_seq', 100000)"},
 		"source": object{"slot": "fed", "publication": "fed"}, "feed": []string{db.Psql, db.URL, "-c", "COPY fed FROM STDIN"},
 	})
+	if !slices.Equal(traits, []string{"trait.sequence", "trait.changes"}) {
+		t.Errorf("the traits %v hold", traits)
+	}
 }
 
 func TestExitCodes(t *testing.T) {

@@ -45,12 +45,18 @@ func Pipe(t testing.TB, input, program string, arguments ...string) string {
 }
 
 // VerifyConnector runs `nervixd connector verify` on a program in dir. It must succeed, and exactly
-// the given number of checks must hold.
+// the given number of checks must hold, apart from those of traits.
 func VerifyConnector(t testing.TB, dir, program string, config map[string]any, holding int) {
 	t.Helper()
 	WriteFile(t, filepath.Join(dir, "verify.json"), Must(json.Marshal(config)))
 	done := Run(t, dir, "connector", "verify", program, "--config", "verify.json", "--format", "jsonl", "--timeout", "90s")
-	if done.Code != 0 || strings.Count(done.Stdout, `"holds"`) != holding {
+	held := 0
+	for line := range strings.Lines(done.Stdout) {
+		if strings.Contains(line, `"holds"`) && !strings.Contains(line, `"check":"trait.`) {
+			held++
+		}
+	}
+	if done.Code != 0 || held != holding {
 		t.Fatalf("%+v", done)
 	}
 }
