@@ -45,10 +45,18 @@ func writeTag(t *ast.CreateTable) string { return strconv.Itoa(astutil.CompiledO
 // Tag returns the TableChanges.WriteTag of the table.
 func (t LoggedTable) Tag() string { return t.ID[strings.LastIndexByte(t.ID, '#')+1:] }
 
-// writeLog checks the write log. Each route copies a result that has the fields of its own relay.
+// writeLog checks the write log. Each route copies a result that has the fields of its own relay. It plans
+// only the routes that it cannot take from the earlier graph.
 func (n *node) writeLog(stored *ast.CreateExpander, plan *Expander) {
 	c := n.b.c
-	def := n.b.withImpliedRoutes(stored)
+	earlier, stale := c.reuse.sharedWriteLog(c.now, stored)
+	candidates := stale
+	if earlier == nil {
+		for _, relay := range n.b.g.Relays {
+			candidates = append(candidates, relay.Ref.Name)
+		}
+	}
+	def := n.b.withImpliedRoutes(stored, candidates)
 	plan.Logged = make([]LoggedTable, len(def.Routes))
 	for i, route := range def.Routes {
 		name := ident.Name(strings.TrimSuffix(string(route.To.Name), ast.ChangesSuffix))
@@ -59,14 +67,9 @@ func (n *node) writeLog(stored *ast.CreateExpander, plan *Expander) {
 		plan.Logged[i] = LoggedTableOf(table)
 	}
 	n.input = types.NewSchema("empty", nil)
-	compiled := c.reuse.writeLogConstructs()
 	n.setOnly = func(route ast.Route, output *types.Schema) *construct.Plan {
-		if made := compiled[output]; made != nil {
-			return made
-		}
 		return n.constructCopy(c.copyingRoute(route.To.Name), output)
 	}
-	plan.Routes = make([]Route, 0, len(def.Routes))
 	if !n.routes(&plan.Node, nil, def.Routes) {
 		return
 	}
@@ -75,25 +78,26 @@ func (n *node) writeLog(stored *ast.CreateExpander, plan *Expander) {
 		return
 	}
 	plan.Definition = def
+	if earlier != nil {
+		c.reuse.shareRoutes(c.now, plan, earlier, stale)
+	}
 	plan.Fingerprint = withLogged(plan.Fingerprint, plan.Logged)
 	if implied := plan.Routes[len(stored.Routes):]; len(implied) > 0 {
 		plan.Fingerprint = withRelays(plan.Fingerprint, implied)
 	}
 }
 
-// withImpliedRoutes returns a copy of the write log with a route to each table of the graph. New tables
-// come last, because the log can gain a route at the end without a drain.
-func (b *builder) withImpliedRoutes(stored *ast.CreateExpander) *ast.CreateExpander {
+// withImpliedRoutes returns a copy of the write log with a route to each of some relays that leads to a
+// table. New tables come last, because the log can gain a route at the end without a drain.
+func (b *builder) withImpliedRoutes(stored *ast.CreateExpander, relays []ident.Name) *ast.CreateExpander {
 	named := make(map[ident.Name]bool, len(stored.Routes))
 	for _, route := range stored.Routes {
 		named[route.To.Name] = true
 	}
-	var implied []ident.Name
-	for _, relay := range b.c.now.LoggedTables() {
-		if !named[relay] && b.g.Relay(relay) != nil {
-			implied = append(implied, relay)
-		}
-	}
+	implied := slices.DeleteFunc(slices.Clone(relays), func(relay ident.Name) bool {
+		return named[relay] || !b.c.now.IsLogged(relay) || b.g.Relay(relay) == nil
+	})
+	slices.SortFunc(implied, b.c.now.CompareLogged)
 	def := *stored
 	def.Routes = slices.Grow(slices.Clip(stored.Routes), len(implied))
 	for _, relay := range implied {
@@ -106,16 +110,18 @@ func (b *builder) withImpliedRoutes(stored *ast.CreateExpander) *ast.CreateExpan
 
 // withLogged extends a fingerprint to the tables of a write log. It omits ClaimsAll; see SamePlan.
 func withLogged(f Fingerprint, tables []LoggedTable) Fingerprint {
-	type hashed struct {
-		id        string
-		columns   int
-		hiddenKey bool
-	}
-	all := make([]hashed, len(tables))
+	// Release 0.6 hashes the same text, such as "[{a#1 2 false} {b#2 3 true}]".
+	text := append(f[:], '[')
 	for i, t := range tables {
-		all[i] = hashed{t.ID, t.Columns, t.HiddenKey}
+		if i > 0 {
+			text = append(text, ' ')
+		}
+		text = append(append(text, '{'), t.ID...)
+		text = strconv.AppendInt(append(text, ' '), int64(t.Columns), 10)
+		text = strconv.AppendBool(append(text, ' '), t.HiddenKey)
+		text = append(text, '}')
 	}
-	return f.with(all)
+	return sha256.Sum256(append(text, ']'))
 }
 
 // withRelays extends a fingerprint to the relays of some routes.
@@ -126,23 +132,6 @@ func withRelays(f Fingerprint, routes []Route) Fingerprint {
 		h.Write(route.Relay.Fingerprint[:])
 	}
 	return Fingerprint(h.Sum(nil))
-}
-
-// writeLogConstructs returns the compiled routes of the earlier write log, by the schema of their relay.
-// They depend on nothing else.
-func (p *planReuse) writeLogConstructs() map[*types.Schema]*construct.Plan {
-	if p.graph == nil {
-		return nil
-	}
-	log := p.graph.WriteLog()
-	if log == nil || !ast.IsWriteLog(log.Definition) {
-		return nil
-	}
-	compiled := make(map[*types.Schema]*construct.Plan, len(log.Routes))
-	for _, route := range log.Routes {
-		compiled[route.Relay.Schema] = route.Construct
-	}
-	return compiled
 }
 
 // strandsLoggedRows reports whether the changes leave the write log without a route for rows that its

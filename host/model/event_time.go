@@ -19,10 +19,11 @@ import (
 // WindowedRelays returns the names of the relays whose rows can reach an operator with a watermark.
 func (g *Graph) WindowedRelays() map[ident.Name]bool {
 	relays := make(map[ident.Name]bool)
-	if !slices.ContainsFunc(g.Nodes, func(n *Node) bool { return astutil.UsesWatermark(n.Definition) }) {
+	timed := g.nodesOf(slices.Collect(g.catalog.WatermarkUsers()))
+	if len(timed) == 0 {
 		return relays
 	}
-	writers := newFlowAnalysis(g).writers
+	a := newFlowAnalysis(g)
 	var addInputs func(*Node)
 	addInputs = func(n *Node) {
 		for _, in := range n.Inputs {
@@ -31,15 +32,13 @@ func (g *Graph) WindowedRelays() map[ident.Name]bool {
 				continue
 			}
 			relays[name] = true
-			for _, writer := range writers[name] {
+			for _, writer := range a.writersOf(name) {
 				addInputs(writer)
 			}
 		}
 	}
-	for _, n := range g.Nodes {
-		if astutil.UsesWatermark(n.Definition) {
-			addInputs(n)
-		}
+	for _, n := range timed {
+		addInputs(n)
 	}
 	return relays
 }
@@ -147,15 +146,15 @@ func (g *Graph) timeProducers(operator ident.Ref, feeds map[ident.Ref]*Feed) []i
 
 // awaitWholeViews makes each expirer with SINCE wait for all sources of its view. An overdue order must
 // not appear while its payment, which a later join would find, is still unread.
-func awaitWholeViews(stateful []*Node, feeds map[ident.Ref]*Feed) {
-	for _, expirer := range stateful {
+func (g *Graph) awaitWholeViews(feeds map[ident.Ref]*Feed) {
+	for _, expirer := range g.OfKind(ident.KindExpirer) {
 		def, ok := expirer.Definition.(*ast.CreateExpirer)
 		if !ok || def.Since == nil || !ast.IsGenerated(def) {
 			continue
 		}
-		for _, n := range stateful {
-			if feeds[n.Ref].Above[expirer.Ref] && ast.OwnerOf(n.Definition) == ast.OwnerOf(def) {
-				maps.Copy(feeds[expirer.Ref].ExpirySources, feeds[n.Ref].ExpirySources)
+		for part := range g.catalog.Parts(ast.OwnerOf(def).In(g.Domain)) {
+			if feed := feeds[part]; feed != nil && feed.Above[expirer.Ref] {
+				maps.Copy(feeds[expirer.Ref].ExpirySources, feed.ExpirySources)
 			}
 		}
 	}

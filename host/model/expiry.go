@@ -27,7 +27,7 @@ func (a *flowAnalysis) setExpirySources(stateful []*Node, feeds map[ident.Ref]*F
 		feed.ExpirySources, feed.ExpiryRelays = make(map[ident.Ref]bool), make(map[ident.Name]bool)
 		add(feed, n)
 	}
-	for _, reader := range a.graph.Nodes {
+	for _, reader := range a.indexed {
 		for _, d := range reader.Dependencies {
 			relay := feeds[d.Relay.Ref]
 			if relay == nil {

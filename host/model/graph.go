@@ -33,8 +33,8 @@ type Graph struct {
 	catalog catalog.Catalog
 	// feeds is set by CacheFeeds.
 	feeds map[ident.Ref]*Feed
-	// inheritedFeeds has those that Rebuild has taken from the previous graph, until then.
-	inheritedFeeds map[ident.Ref]*Feed
+	// inherited has those that Rebuild has taken from the previous graph, until then. It may be nil.
+	inherited *inheritedFeeds
 	// fingerprints is for the next Rebuild, which must plan the objects in unshared again.
 	fingerprints fingerprintMap
 	unshared     []ident.Ref
@@ -77,6 +77,16 @@ func (g *Graph) Client(name ident.Name) *Client {
 // Relay finds a relay.
 func (g *Graph) Relay(name ident.Name) *Relay {
 	return find(g.Relays, name, func(r *Relay) ident.Name { return r.Ref.Name })
+}
+
+// StatePlans returns the Relay.StatePlan of each materialized relay, by name.
+func (g *Graph) StatePlans() (plans []*Node) {
+	for ref := range g.catalog.MaterializedRelays() {
+		if relay := g.Relay(ref.Name); relay != nil {
+			plans = append(plans, relay.StatePlan())
+		}
+	}
+	return plans
 }
 
 // Node finds a node of any kind.

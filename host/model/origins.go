@@ -10,7 +10,6 @@ import (
 
 	"github.com/nervix-go/nervix/host/expr"
 	"github.com/nervix-go/nervix/host/kernel/ident"
-	"github.com/nervix-go/nervix/host/model/astutil"
 	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
@@ -66,36 +65,31 @@ func (g *Graph) Feeds() map[ident.Ref]*Feed {
 // CacheFeeds computes the result of Feeds once. It must be called before the graph is shared.
 func (g *Graph) CacheFeeds() {
 	g.feeds = g.findFeeds()
-	g.inheritedFeeds = nil
+	g.inherited = nil
 }
 
 func (g *Graph) findFeeds() map[ident.Ref]*Feed {
-	var stateful []*Node
-	for _, n := range g.Nodes {
+	feeds, candidates := make(map[ident.Ref]*Feed), g.Nodes
+	if g.inherited != nil {
+		feeds, candidates = maps.Clone(g.inherited.byOperator), g.nodesOf(g.inherited.stale)
+		for _, ref := range g.inherited.stale {
+			delete(feeds, ref)
+		}
+	}
+	var analyzed []*Node
+	for _, n := range candidates {
 		if ast.StateOf(n.Ref.Kind).Keyed() || ast.IsExactlyOnce(n.Definition) {
-			stateful = append(stateful, n)
+			analyzed = append(analyzed, n)
 		}
 	}
-	for _, r := range g.Relays {
-		if r.Materialized {
-			stateful = append(stateful, r.StatePlan())
-		}
-	}
-	if len(stateful) == 0 {
+	analyzed = append(analyzed, g.StatePlans()...)
+	if len(feeds)+len(analyzed) == 0 {
 		return nil
 	}
 
 	a := newFlowAnalysis(g)
 	ingestors := Plans[Ingestor](g)
-	feeds := make(map[ident.Ref]*Feed, len(stateful))
-	var analyzed []*Node
-	for _, n := range stateful {
-		// The Peers of an operator with a watermark also depend on what lies downstream.
-		if feed := g.inheritedFeeds[n.Ref]; feed != nil && !astutil.UsesWatermark(n.Definition) {
-			feeds[n.Ref] = feed
-			continue
-		}
-		analyzed = append(analyzed, n)
+	for _, n := range analyzed {
 		in := a.into(n)
 		feed := &Feed{
 			Producers: in.producers(1), Endless: make(map[ident.Ref]bool),
@@ -119,8 +113,18 @@ func (g *Graph) findFeeds() map[ident.Ref]*Feed {
 	}
 	a.setExpirySources(analyzed, feeds)
 	g.setPeers(analyzed, feeds)
-	awaitWholeViews(stateful, feeds)
+	g.awaitWholeViews(feeds)
 	return feeds
+}
+
+// nodesOf returns the operators among some objects, in the same order.
+func (g *Graph) nodesOf(objects []ident.Ref) (nodes []*Node) {
+	for _, ref := range objects {
+		if n := g.Node(ref.Kind, ref.Name); n != nil {
+			nodes = append(nodes, n)
+		}
+	}
+	return nodes
 }
 
 func storesRows(kind ident.Kind) bool { return ast.StateOf(kind) == ast.StoresRows }
@@ -171,8 +175,11 @@ func (f *flow) join(other *flow) {
 
 // flowAnalysis derives flows from the sources downwards. A graph has no cycles.
 type flowAnalysis struct {
-	graph   *Graph
-	writers map[ident.Name][]*Node
+	graph *Graph
+	// indexed has all operators, or only the unshared ones if the graph inherits feeds. The others have
+	// no dependencies, and write only the relays that the catalog lists for them.
+	indexed []*Node
+	writers map[ident.Name][]*Node // those among indexed
 	relays  map[ident.Name]*flow
 	inputs  map[*Node]*flow
 	udfs    expr.UDFs
@@ -180,24 +187,36 @@ type flowAnalysis struct {
 
 func newFlowAnalysis(g *Graph) *flowAnalysis {
 	a := &flowAnalysis{
-		graph: g, udfs: g.function,
-		writers: make(map[ident.Name][]*Node, len(g.Relays)), relays: map[ident.Name]*flow{}, inputs: map[*Node]*flow{},
+		graph: g, udfs: g.function, indexed: g.Nodes,
+		writers: map[ident.Name][]*Node{}, relays: map[ident.Name]*flow{}, inputs: map[*Node]*flow{},
 	}
-	for _, e := range Plans[Emitter](g) {
-		if relay := e.Policy.Relay; relay != nil {
-			a.writers[relay.Ref.Name] = append(a.writers[relay.Ref.Name], &e.Node)
-		}
+	if g.inherited != nil {
+		a.indexed = g.nodesOf(g.unshared)
 	}
-	for _, n := range g.Nodes {
-		for _, r := range n.Routes {
-			for _, relay := range []*Relay{r.Relay, r.Policy.Relay} {
-				if relay != nil && !slices.Contains(a.writers[relay.Ref.Name], n) {
-					a.writers[relay.Ref.Name] = append(a.writers[relay.Ref.Name], n)
-				}
-			}
+	for _, n := range a.indexed {
+		for _, relay := range writtenRelays(n) {
+			a.writers[relay.Name] = append(a.writers[relay.Name], n)
 		}
 	}
 	return a
+}
+
+// writersOf returns the operators that write to a relay: first the emitters, and then the others by kind
+// and name.
+func (a *flowAnalysis) writersOf(relay ident.Name) []*Node {
+	g, writers := a.graph, slices.Clone(a.writers[relay])
+	if g.inherited != nil {
+		listed := g.catalog.Upstream(ident.Ref{Domain: g.Domain, Kind: ident.KindRelay, Name: relay})
+		writers = append(writers, g.nodesOf(slices.Collect(listed))...)
+	}
+	rank := func(n *Node) int {
+		if n.Ref.Kind == ident.KindEmitter {
+			return 0
+		}
+		return 1
+	}
+	slices.SortFunc(writers, func(x, y *Node) int { return cmp.Or(rank(x)-rank(y), catalog.CompareRefs(x.Ref, y.Ref)) })
+	return slices.Compact(writers)
 }
 
 func noun(n *Node) string {
@@ -215,12 +234,16 @@ func (a *flowAnalysis) relay(name ident.Name) *flow {
 	}
 	f = a.newFlow()
 	a.relays[name] = f
-	for _, n := range a.writers[name] {
+	for _, n := range a.writersOf(name) {
 		if n.Ref.Kind == ident.KindEmitter {
 			f.ambiguous = cmp.Or(f.ambiguous, "the error records of "+noun(n)+" have no origins")
 		}
+		isLog, target := ast.IsWriteLog(n.Definition), a.graph.Relay(name)
 		for i := range n.Routes {
 			r := &n.Routes[i]
+			if isLog && r.Relay != target && r.Policy.Relay == nil { // it has too many routes to read their names
+				continue
+			}
 			if r.Relay != nil && r.Relay.Ref.Name == name {
 				f.join(a.route(n, r))
 			}

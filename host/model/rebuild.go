@@ -4,7 +4,6 @@ package model
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
@@ -48,7 +47,7 @@ func Rebuild(previous *Graph, drops []ident.Ref, puts []ast.Definition, options 
 	c.whole, c.reuse = true, reuse
 	graph, diagnostics := buildWhole(c, reuse.stale)
 	if graph != nil {
-		graph.inheritedFeeds = reuse.validFeeds(graph)
+		graph.inherited = reuse.inheritFeeds(graph)
 	}
 	return graph, diagnostics
 }
@@ -243,37 +242,65 @@ func dependsOnlyOnNeighbors(n *Node) bool {
 	}
 }
 
-// validFeeds returns the cached feeds of the earlier graph that also hold in next. Those are the feeds of
-// shared operators whose rows pass no relay with a changed writer.
-func (p *planReuse) validFeeds(next *Graph) map[ident.Ref]*Feed {
-	valid := maps.Clone(p.graph.feeds)
-	changedRelays := make(map[ident.Name]bool)
+// inheritedFeeds has the cached feeds of an earlier graph.
+type inheritedFeeds struct {
+	byOperator map[ident.Ref]*Feed // must not be modified
+	// stale lists the operators of either graph whose feeds may differ, by kind and name.
+	stale []ident.Ref
+}
+
+// inheritFeeds returns nil if next can use no feed of the earlier graph. It can use those of the shared
+// operators whose rows pass no relay with a changed writer.
+func (p *planReuse) inheritFeeds(next *Graph) *inheritedFeeds {
+	if p.graph.feeds == nil {
+		return nil
+	}
+	// The Peers of an operator with a watermark also depend on what lies downstream.
+	stale := slices.Collect(next.catalog.WatermarkUsers())
+	stale = slices.AppendSeq(stale, p.graph.catalog.MaterializedRelays())
+
+	var changedRelays []ident.Ref
 	removed, added := Difference(p.graph.Nodes, next.Nodes)
 	for _, n := range slices.Concat(removed, added) {
 		if len(n.Dependencies) > 0 { // it affects the feeds upstream of a materialized relay
 			return nil
 		}
-		delete(valid, n.Ref)
-		if p.keepsOutput(n.Ref, next) {
-			continue
-		}
-		for _, route := range n.Routes {
-			for _, relay := range []*Relay{route.Relay, route.Policy.Relay} {
-				if relay != nil {
-					changedRelays[relay.Ref.Name] = true
-				}
-			}
+		stale = append(stale, n.Ref)
+		if !p.keepsOutput(n.Ref, next) {
+			changedRelays = append(changedRelays, writtenRelays(n)...)
 		}
 	}
-	maps.DeleteFunc(valid, func(ref ident.Ref, feed *Feed) bool {
-		for relay := range feed.ExpiryRelays {
-			if changedRelays[relay] {
-				return true
+	catalog.Closure(changedRelays, func(relay ident.Ref, add func(ident.Ref)) {
+		for reader := range next.catalog.Downstream(relay) {
+			stale = append(stale, reader)
+			for _, written := range writtenRelays(next.Node(reader.Kind, reader.Name)) {
+				add(written)
 			}
 		}
-		return ref.Kind == ident.KindRelay
 	})
-	return valid
+	slices.SortFunc(stale, catalog.CompareRefs)
+	return &inheritedFeeds{p.graph.feeds, slices.Compact(stale)}
+}
+
+// writtenRelays returns the relays that get the rows or error records of an operator. Unlike the catalog,
+// it knows those of dead letters. n may be nil.
+func writtenRelays(n *Node) (relays []ident.Ref) {
+	if n == nil {
+		return nil
+	}
+	add := func(relay *Relay) {
+		if relay != nil {
+			relays = append(relays, relay.Ref)
+		}
+	}
+	if emitter := PlanOf[Emitter](n); emitter != nil {
+		add(emitter.Policy.Relay)
+	}
+	for _, route := range n.Routes {
+		add(route.Relay)
+		add(route.Policy.Relay)
+	}
+	return relays
 }
 
 // keepsOutput reports whether the old and the new plan of an operator are alike for the feeds downstream.

@@ -3,6 +3,7 @@
 package model_test
 
 import (
+	"maps"
 	"reflect"
 	"slices"
 	"strings"
@@ -10,7 +11,10 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/astutil"
 	"github.com/nervix-go/nervix/host/model/catalog"
+	"github.com/nervix-go/nervix/host/model/modeltest"
+	"github.com/nervix-go/nervix/host/model/sqlparts"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/nspltest"
 	"github.com/nervix-go/nervix/host/sql"
@@ -55,6 +59,11 @@ func TestRebuild(t *testing.T) {
 		{"DROP VIEW g CASCADE", "a b"},
 		{"ALTER TABLE u ADD COLUMN x BIGINT", "a b"},
 		{"DROP TABLE u", "a b"},
+		{"CREATE VIEW hourly AS SELECT window_start, count(*) AS n FROM TUMBLE(f, ts, INTERVAL '1' HOUR) GROUP BY 1", "a b"},
+		{"ALTER RELAY q SET MATERIALIZED STATE LAST BY TIMESTAMP", "a b"},
+		{"CREATE TABLE x (k BIGINT PRIMARY KEY, v BIGINT UNIQUE)", "a b"},
+		{"ALTER RELAY q DROP MATERIALIZED STATE", "a b"},
+		{"DROP VIEW hourly", "a b"},
 	} {
 		before := graph.Catalog()
 		statements := nspltest.Parse[ast.Statement](t, step.change)
@@ -80,6 +89,10 @@ func TestRebuild(t *testing.T) {
 		if !reflect.DeepEqual(got.Feeds(), want.Feeds()) {
 			t.Errorf("%s: the feeds differ", step.change)
 		}
+		checkTraits(t, step.change, candidate.Catalog)
+		if !maps.Equal(got.WindowedRelays(), want.WindowedRelays()) {
+			t.Errorf("%s: the windowed relays differ", step.change)
+		}
 		sameRelay := func(a, b *model.Relay) bool { return a.Same(b) && a.OfView == b.OfView }
 		sameCounts := len(got.Schemas) == len(want.Schemas) && len(got.Branches) == len(want.Branches)
 		if !slices.EqualFunc(got.Relays, want.Relays, sameRelay) || !sameCounts || len(got.Idle) != len(want.Idle) {
@@ -95,6 +108,69 @@ func TestRebuild(t *testing.T) {
 			}
 		}
 		graph = got
+	}
+}
+
+func TestRebuildAfterRandomChanges(t *testing.T) {
+	for seed := range uint64(4) {
+		graph, _ := model.Build("farm", nil)
+		for change := range modeltest.RandomChanges(seed, 60) {
+			c := changeRunning(t, graph.Catalog(), change)
+			checkTraits(t, change, c.Catalog)
+			graph = rebuildAfter(t, graph, c)
+			graph.CacheFeeds()
+			want, _ := model.Build("farm", slices.Collect(c.Catalog.All()))
+			if !slices.EqualFunc(graph.Nodes, want.Nodes, model.SamePlan) {
+				t.Fatalf("seed %d, %s: the plans differ", seed, change)
+			}
+			if !reflect.DeepEqual(graph.Feeds(), want.Feeds()) {
+				t.Fatalf("seed %d, %s: the feeds differ", seed, change)
+			}
+			if !slices.Equal(routedTables(t, graph), routedTables(t, want)) {
+				t.Fatalf("seed %d, %s: the routes of the write log differ", seed, change)
+			}
+		}
+	}
+}
+
+// checkTraits compares the indexes of a catalog with a scan of its definitions.
+func checkTraits(t *testing.T, change string, c catalog.Catalog) {
+	t.Helper()
+	var materialized, timed, withSource []ident.Ref
+	var tableSerial, feedSerial int
+	deriving := map[string][]ident.Ref{"t_pkey": nil, "u_pkey": nil} // TestRebuild drops those tables
+	for def := range c.All() {
+		if relay, ok := def.(*ast.CreateRelay); ok && relay.Materialized {
+			materialized = append(materialized, c.Ref(def))
+		}
+		if astutil.UsesWatermark(def) {
+			timed = append(timed, c.Ref(def))
+		}
+		feedSerial = max(feedSerial, sqlparts.FeedOf(def).LastSerial)
+		table, ok := def.(*ast.CreateTable)
+		if !ok {
+			continue
+		}
+		if !table.Writable {
+			withSource = append(withSource, c.Ref(def))
+		}
+		tableSerial = max(tableSerial, astutil.CompiledOf(table).LastSerial)
+		for _, name := range table.DerivedNames() {
+			deriving[name] = append(deriving[name], c.Ref(def))
+		}
+	}
+	expect := func(what string, got, want any) {
+		if !reflect.DeepEqual(got, want) {
+			t.Errorf("%s: the catalog has %v as %s, want %v", change, got, what, want)
+		}
+	}
+	expect("materialized relays", slices.Collect(c.MaterializedRelays()), materialized)
+	expect("users of watermarks", slices.Collect(c.WatermarkUsers()), timed)
+	expect("tables with a source", slices.Collect(c.TablesWithSource()), withSource)
+	expect("last serial of tables", c.LastTableSerial(), tableSerial)
+	expect("last serial of feeds", c.LastFeedSerial(), feedSerial)
+	for name, tables := range deriving {
+		expect("tables deriving "+name, slices.Collect(c.TablesDeriving(name)), tables)
 	}
 }
 

@@ -105,17 +105,10 @@ func (c *candidate) recordSerial() {
 		changesTable = changesTable || ref.Kind == ident.KindTable
 	}
 	if changesTable { // the one with the record may be gone
-		for table := range c.base.OfKind(ident.KindTable) {
-			last = max(last, astutil.CompiledOf(table).LastSerial)
-		}
+		last = max(last, c.base.LastTableSerial())
 	}
-	if last == 0 {
+	if last <= c.now.LastTableSerial() {
 		return
-	}
-	for table := range c.now.OfKind(ident.KindTable) {
-		if astutil.CompiledOf(table).LastSerial >= last {
-			return
-		}
 	}
 	for table := range c.now.OfKind(ident.KindTable) {
 		ref, compiled := c.now.Ref(table), astutil.CompiledOf(table)
@@ -148,7 +141,8 @@ func capturedSlot(def ast.Definition) replicationSlot {
 
 // tablesOf returns the tables that share a slot, by name. The zero slot has none.
 func tablesOf(definitions catalog.Catalog, slot replicationSlot) (tables []*ast.CreateTable) {
-	for def := range definitions.OfKind(ident.KindTable) {
+	for ref := range definitions.TablesWithSource() {
+		def := definitions.Find(ref)
 		if slot.client != "" && capturedSlot(def) == slot {
 			tables = append(tables, def.(*ast.CreateTable))
 		}
@@ -176,9 +170,9 @@ func (c *candidate) compileCaptures(changed []ident.Ref) {
 		return
 	}
 	done := map[replicationSlot]bool{{}: true}
-	for table := range c.now.OfKind(ident.KindTable) {
-		slot := capturedSlot(table)
-		if !done[slot] && !c.sql.restored[c.now.Ref(table)] {
+	for table := range c.now.TablesWithSource() {
+		slot := capturedSlot(c.now.Find(table))
+		if !done[slot] && !c.sql.restored[table] {
 			done[slot] = true
 			c.compileCapture(slot)
 		}

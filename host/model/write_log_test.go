@@ -53,6 +53,9 @@ func routedTables(t *testing.T, g *model.Graph) (tables []string) {
 		if log.Logged[i] != model.LoggedTableOf(table) || route.Index != i || route.Construct == nil {
 			t.Errorf("the route to %s is %+v, for %+v", name, route, log.Logged[i])
 		}
+		if written := log.Node.Definition.(*ast.CreateExpander).Routes[i]; route.Relay != g.Relay(written.To.Name) {
+			t.Errorf("the route to %s has an outdated relay", name)
+		}
 		tables = append(tables, name)
 	}
 	return tables
@@ -103,6 +106,29 @@ func TestChangeCostsTheSameAmongManyTables(t *testing.T) {
 		if stored != storedAmongFew || allocations > 1.5*allocationsAmongFew {
 			t.Errorf("%s stores %d bytes with %.0f allocations among 10 tables, but %d with %.0f among 400",
 				change, storedAmongFew, allocationsAmongFew, stored, allocations)
+		}
+	}
+}
+
+func TestRebuildCostsTheSameAmongManyTables(t *testing.T) {
+	graphOf := func(tables int) *model.Graph {
+		g, _ := model.Build("farm", slices.Collect(withTables(t, tables).All()))
+		g.CacheFeeds()
+		return g
+	}
+	few, many := graphOf(10), graphOf(400)
+	for _, change := range []string{
+		"CREATE TABLE fresh (k BIGINT)",
+		"DROP TABLE t005",
+		"CREATE VIEW totals AS SELECT v, count(*) AS n FROM t005 GROUP BY v",
+	} {
+		allocations := func(g *model.Graph) float64 {
+			c := changeRunning(t, g.Catalog(), change)
+			return testing.AllocsPerRun(1, func() { rebuildAfter(t, g, c).CacheFeeds() })
+		}
+		amongFew, amongMany := allocations(few), allocations(many)
+		if amongMany > 1.5*amongFew {
+			t.Errorf("%s takes %.0f allocations among 10 tables, but %.0f among 400", change, amongFew, amongMany)
 		}
 	}
 }

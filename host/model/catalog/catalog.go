@@ -22,8 +22,7 @@ type Catalog struct {
 	renamed     sorted.Map[key, ident.Name] // by storage name, for the definitions whose name differs from it
 	uses        sorted.Map[use, struct{}]
 	writers     sorted.Map[writer, struct{}]
-	partitioned sorted.Map[key, struct{}]           // the emitters with PARTITION BY
-	exactlyOnce sorted.Map[key, struct{}]           // the emitters with MODE EXACTLY ONCE
+	traits      sorted.Map[traitEntry, struct{}]
 	logged      sorted.Map[loggedTable, ident.Name] // the relay of each
 }
 
@@ -180,11 +179,8 @@ func (c Catalog) With(def ast.Definition) Catalog {
 	for _, w := range c.writersThrough(def) {
 		c.writers = c.writers.With(w, struct{}{})
 	}
-	if IsPartitioned(def) {
-		c.partitioned = c.partitioned.With(keyOf(ref), struct{}{})
-	}
-	if ast.IsExactlyOnce(def) {
-		c.exactlyOnce = c.exactlyOnce.With(keyOf(ref), struct{}{})
+	for _, e := range traitsOf(def) {
+		c.traits = c.traits.With(e, struct{}{})
 	}
 	if table, ok := asLogged(def); ok {
 		c.logged = c.logged.With(table, table.relay())
@@ -201,11 +197,8 @@ func (c Catalog) Without(ref ident.Ref) Catalog {
 	for _, w := range c.writersThrough(def) {
 		c.writers = c.writers.Without(w)
 	}
-	if IsPartitioned(def) {
-		c.partitioned = c.partitioned.Without(keyOf(ref))
-	}
-	if ast.IsExactlyOnce(def) {
-		c.exactlyOnce = c.exactlyOnce.Without(keyOf(ref))
+	for _, e := range traitsOf(def) {
+		c.traits = c.traits.Without(e)
 	}
 	if table, ok := asLogged(def); ok {
 		c.logged = c.logged.Without(table)
@@ -250,15 +243,4 @@ func usesBy(def ast.Definition) (list []use) {
 		}
 	}
 	return list
-}
-
-// ExactlyOnceEmitters yields the emitters with MODE EXACTLY ONCE, ordered by name.
-func (c Catalog) ExactlyOnceEmitters() iter.Seq[ident.Ref] {
-	return func(yield func(ident.Ref) bool) {
-		for k := range c.exactlyOnce.Keys() {
-			if !yield(c.ref(k)) {
-				return
-			}
-		}
-	}
 }

@@ -71,9 +71,6 @@ func IsPartitioned(def ast.Definition) bool {
 	return ok && e.Sink.Options.Find(descriptor.PartitionBy) != nil
 }
 
-// HasPartitioned reports whether any emitter has PARTITION BY.
-func (c Catalog) HasPartitioned() bool { return c.partitioned.Len() > 0 }
-
 // File returns the file that a definition reads or writes, and the root that it counts from; both are empty if there is none.
 func (c Catalog) File(def ast.Definition) (root, name string) {
 	client := c.Client(def)

@@ -5,6 +5,7 @@ package catalog
 import (
 	"cmp"
 	"iter"
+	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/sorted"
@@ -68,6 +69,28 @@ func (c Catalog) LoggedTables() iter.Seq2[ident.Name, ident.Name] {
 			}
 		}
 	}
+}
+
+// IsLogged reports whether the write log reaches a table through a relay.
+func (c Catalog) IsLogged(relay ident.Name) bool {
+	_, ok := c.loggedThrough(relay)
+	return ok
+}
+
+// loggedThrough returns the key of the table that the write log reaches through a relay.
+func (c Catalog) loggedThrough(relay ident.Name) (_ loggedTable, ok bool) {
+	name, ok := strings.CutSuffix(string(relay), ast.ChangesSuffix)
+	if !ok {
+		return loggedTable{}, false
+	}
+	return asLogged(c.definitions.At(key{ident.KindTable, ident.Name(name)}))
+}
+
+// CompareLogged orders two relays as LoggedTables does. IsLogged must hold for both.
+func (c Catalog) CompareLogged(a, b ident.Name) int {
+	first, _ := c.loggedThrough(a)
+	second, _ := c.loggedThrough(b)
+	return first.Compare(second)
 }
 
 // SameLoggedTables reports whether two catalogs have the same writable tables under the same names, and

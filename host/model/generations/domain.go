@@ -77,16 +77,7 @@ func (d Domain) HasBeenRead(ref ident.Ref) bool {
 
 // NextSerial returns the ast.Compiled.Serial of the generations that the change begins.
 func (d Domain) NextSerial() int {
-	last := d.Restoration.lastSerial()
-	for table := range d.Before.OfKind(ident.KindTable) {
-		last = max(last, astutil.CompiledOf(table).LastSerial)
-	}
-	for _, kind := range sqlparts.FeedKinds {
-		for operator := range d.Committed.OfKind(kind) {
-			last = max(last, sqlparts.FeedOf(operator).LastSerial)
-		}
-	}
-	return last + 1
+	return max(d.Restoration.lastSerial(), d.Before.LastTableSerial(), d.Committed.LastFeedSerial()) + 1
 }
 
 // ViewEnvironment returns the compiler's environment for a generation of a view that reads some

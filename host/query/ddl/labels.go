@@ -83,17 +83,18 @@ func checkSchemaCase(spelling string, span fault.Span) error {
 // freePartNames returns labels that number the derived names of a new table, where a renamed one has kept them.
 func (n Names) freePartNames(table *ast.CreateTable) ast.Labels {
 	namespace, _ := n.Catalog.SplitName(table.DefName())
-	taken := map[string]bool{}
-	for def := range n.Catalog.OfKind(ident.KindTable) {
-		if other, _ := n.Catalog.SplitName(def.DefName()); other == namespace && def.Head().Labels != nil {
-			for _, name := range def.(*ast.CreateTable).DerivedNames() {
-				taken[name] = true
+	isTaken := func(name string) bool {
+		for ref := range n.Catalog.TablesDeriving(name) {
+			other, _ := n.Catalog.SplitName(ref.Name)
+			if other == namespace && n.Catalog.Find(ref).Head().Labels != nil {
+				return true
 			}
 		}
+		return false
 	}
 	labels := ast.Labels{}
 	for key, stem := range table.DerivedNames() {
-		for i := 1; taken[cmp.Or(labels[key], stem)]; i++ {
+		for i := 1; isTaken(cmp.Or(labels[key], stem)); i++ {
 			labels[key] = stem + strconv.Itoa(i)
 		}
 	}
