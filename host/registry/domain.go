@@ -186,10 +186,11 @@ type Domain struct {
 	// PointSerial is 0 in a committed domain. It is set in one that was read from that restore point.
 	PointSerial uint64
 
-	further   []*Ownership                // of the shards from 1 on; nil where a number is unused
-	lifetimes sorted.Map[Key, *Lifetimes] // of the checkpointed operators that have left their first
-	renamed   sorted.Map[Key, ident.Name] // by storage name, for the definitions whose name differs from it
-	textBytes uint64                      // of all definitions
+	further    []*Ownership                // of the shards from 1 on; nil where a number is unused
+	lifetimes  sorted.Map[Key, *Lifetimes] // of the checkpointed operators that have left their first
+	renamed    sorted.Map[Key, ident.Name] // by storage name, for the definitions whose name differs from it
+	textBytes  uint64                      // of all definitions
+	withLosses int                         // counts the definitions for which recordsLoss holds
 }
 
 // ClearingStarts counts the starts that cleared the materialized relays. Their entries are stored under
@@ -251,6 +252,9 @@ func (d *Domain) Define(def *Definition) {
 		d.renamed = d.renamed.With(Key{def.Key.Kind, def.StorageName}, def.Key.Name)
 	}
 	d.textBytes += uint64(len(def.Text) + len(def.Descriptor))
+	if def.recordsLoss() {
+		d.withLosses++
+	}
 }
 
 func (d *Domain) undefine(k Key) {
@@ -258,5 +262,19 @@ func (d *Domain) undefine(k Key) {
 		d.Definitions = d.Definitions.Without(k)
 		d.renamed = d.renamed.Without(Key{k.Kind, old.StorageName})
 		d.textBytes -= uint64(len(old.Text) + len(old.Descriptor))
+		if old.recordsLoss() {
+			d.withLosses--
+		}
 	}
 }
+
+// recordsLoss reports whether a definition is a table or view whose ast.Compiled lists missed or lost rows.
+func (def *Definition) recordsLoss() bool {
+	if def.Key.Kind != ident.KindView && def.Key.Kind != ident.KindTable {
+		return false
+	}
+	return strings.Contains(def.Descriptor, `"missed":`) || strings.Contains(def.Descriptor, `"lost":`)
+}
+
+// RecordsLosses reports whether the definition of a table or view lists missed or lost rows.
+func (d *Domain) RecordsLosses() bool { return d.withLosses > 0 }

@@ -13,7 +13,7 @@ func (d *Domain) Excerpt(keys map[Key]bool) *Domain {
 	e := *d
 	e.Definitions, e.renamed, e.textBytes = sorted.Map[Key, *Definition]{}, sorted.Map[Key, ident.Name]{}, 0
 	e.Layout, e.lifetimes, e.Resources = Layout{}, sorted.Map[Key, *Lifetimes]{}, map[ident.Name]*Resource{}
-	e.Partitions, e.Claims = nil, nil
+	e.Partitions, e.Claims, e.withLosses = nil, nil, 0
 	for k := range keys {
 		e.Define(d.Definitions.At(k))
 		if shards := d.Layout.At(k); shards != nil {

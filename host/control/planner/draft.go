@@ -101,7 +101,7 @@ func (d Domain) Uncommitted(committed catalog.Catalog) *registry.Domain {
 			continue
 		}
 		put := storedPut(model.Put{Ref: ref, Definition: def, Dependencies: d.Catalog.Dependencies(def)}, 0)
-		next.Definitions = next.Definitions.With(put.Key, &registry.Definition{
+		next.Define(&registry.Definition{
 			Key: put.Key, Text: put.Text, Descriptor: put.Descriptor,
 			Dependencies: put.Dependencies, StorageName: put.StorageName,
 		})

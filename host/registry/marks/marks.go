@@ -23,17 +23,7 @@ import (
 )
 
 // Possible reports whether a domain can have an incomplete object. It parses no definition.
-func Possible(d *registry.Domain) bool {
-	for _, kind := range []ident.Kind{ident.KindView, ident.KindTable} {
-		for _, def := range d.OfKind(kind) {
-			// See ast.Compiled.
-			if strings.Contains(def.Descriptor, `"missed":`) || strings.Contains(def.Descriptor, `"lost":`) {
-				return true
-			}
-		}
-	}
-	return len(d.Marks) > 0
-}
+func Possible(d *registry.Domain) bool { return d.RecordsLosses() || len(d.Marks) > 0 }
 
 // Resolver answers questions about one revision of a domain. It is not safe for concurrent use.
 type Resolver struct {
