@@ -79,6 +79,7 @@ func (s *Store) KeyedIDs() (ids []keyed.ID) {
 	d := s.keyed
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	ids = slices.Grow(ids, len(d.mu.streams))
 	for id, st := range d.mu.streams {
 		if st.durable.Revision > 0 && !st.gone && !isCommitID(id) {
 			ids = append(ids, id)
@@ -93,7 +94,7 @@ func (s *Store) KeyedIDs() (ids []keyed.ID) {
 func (s *Store) SweepKeyed(superseded func(keyed.ID) bool, done func(error)) {
 	d := s.keyed
 	d.mu.Lock()
-	var ids []keyed.ID
+	ids := make([]keyed.ID, 0, len(d.mu.streams))
 	for id := range d.mu.streams {
 		ids = append(ids, id)
 	}

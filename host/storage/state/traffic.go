@@ -4,6 +4,7 @@ package state
 
 import (
 	"encoding/binary"
+	"math"
 	"slices"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
@@ -80,12 +81,31 @@ func encodeTraffic(all []Traffic) (b []byte, err error) {
 			}
 			b = appendName(b, name)
 		}
-		numbers := trafficNumbers{e.Created, e.Out, e.Index, t.Total, t.Wall, t.Domain}
-		if b, err = binary.Append(b, binary.LittleEndian, numbers); err != nil {
-			return nil, err
-		}
+		b = trafficNumbers{e.Created, e.Out, e.Index, t.Total, t.Wall, t.Domain}.appendTo(b)
 	}
 	return b, nil
+}
+
+// appendTo appends the fields as binary.Append would. That uses reflection, and is too slow for the
+// thousands of edges that each restore point encodes.
+func (n trafficNumbers) appendTo(b []byte) []byte {
+	appendFlag := func(b []byte, set bool) []byte {
+		if set {
+			return append(b, 1)
+		}
+		return append(b, 0)
+	}
+	b = binary.LittleEndian.AppendUint64(b, n.Created)
+	b = appendFlag(b, n.Out)
+	b = binary.LittleEndian.AppendUint32(b, n.Index)
+	b = binary.LittleEndian.AppendUint64(b, n.Total)
+	for _, r := range [...]Rates{n.Wall, n.Domain} {
+		b = appendFlag(b, r.Measured)
+		for _, rate := range [...]float64{r.Now, r.Over1m, r.Over15m} {
+			b = binary.LittleEndian.AppendUint64(b, math.Float64bits(rate))
+		}
+	}
+	return b
 }
 
 func decodeTraffic(b []byte) (all []Traffic, ok bool) {
