@@ -3,7 +3,7 @@
 package operator
 
 import (
-	"fmt"
+	"strconv"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
 )
@@ -36,7 +36,11 @@ type Location struct {
 
 // GenerationAt returns the generation of the keyed state of an operator that a revision has created. Later
 // generations sort after earlier ones.
-func GenerationAt(created ident.Revision) string { return fmt.Sprintf("%020d", uint64(created)) }
+func GenerationAt(created ident.Revision) string {
+	const zeros = "00000000000000000000" // as many as a uint64 has digits
+	digits := strconv.FormatUint(uint64(created), 10)
+	return zeros[len(digits):] + digits
+}
 
 // Settlement describes what keeps the stored state of a frozen domain (Change.Freeze) from matching
 // its positions on one node. The zero value means that they match. It is sent between nodes as JSON.

@@ -86,12 +86,17 @@ func NewCoordinator(g *Group, records map[ident.Name]Record, round uint64) *Coor
 		},
 	}
 	for name, op := range g.Operators {
-		c.shards = union(c.shards, op.Shards)
-		c.levels[op.Level] = union(c.levels[op.Level], op.Shards)
+		shards, known := c.levels[op.Level]
+		if !known || !slices.Equal(shards, op.Shards) { // most operators of a level have the same
+			c.levels[op.Level] = union(shards, op.Shards)
+		}
 		if op.Table != "" && records[name].Follows == "" {
 			c.records.own[name] = records[name]
 			c.state.Epoch = max(c.state.Epoch, records[name].Published+1)
 		}
+	}
+	for _, shards := range c.levels {
+		c.shards = union(c.shards, shards)
 	}
 	c.updateViews()
 	c.recipients = union(c.shards, g.Observers)

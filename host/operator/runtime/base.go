@@ -6,6 +6,7 @@ import (
 	"context"
 	"log/slog"
 	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -176,6 +177,7 @@ func (b *Base) Counts() (c Counts) {
 	c.Filtered = b.filtered.Load()
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	c.Sent, c.RouteFiltered = slices.Grow(c.Sent, len(b.Routes)), slices.Grow(c.RouteFiltered, len(b.Routes))
 	for _, r := range b.Routes {
 		c.Sent, c.RouteFiltered = append(c.Sent, r.Sent.Passed()), append(c.RouteFiltered, r.Filtered.Load())
 	}

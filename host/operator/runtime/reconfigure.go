@@ -14,13 +14,16 @@ import (
 //
 // The caller must have stopped all lanes (lanes.Executor.Exclusive). The operator's plan is
 // overwritten in place, because units of work point into it, so it must not be shared.
-func (b *Base) Reconfigure(next *model.Node) {
+func (b *Base) Reconfigure(next *model.Node) { b.ReconfigureWith(next, Growth(next)) }
+
+// ReconfigureWith is Reconfigure with the argument for SetGrowth.
+func (b *Base) ReconfigureWith(next *model.Node, growth float64) {
 	b.Plan.Filter, b.Plan.CallsGuests = next.Filter, next.CallsGuests
 	b.Plan.SlowCalls = next.SlowCalls
 	flushChanged := !slices.EqualFunc(b.Plan.Inputs, next.Inputs, func(a, b model.Input) bool { return a.Collect == b.Collect })
 	copy(b.Plan.Inputs, next.Inputs)
 	copy(b.Plan.Routes, next.Routes)
-	b.SetGrowth(Growth(next))
+	b.SetGrowth(growth)
 	for i, r := range next.Routes {
 		flushChanged = flushChanged || b.Routes[i].Flush != r.Flush
 		b.Routes[i].Flush = r.Flush
@@ -45,19 +48,32 @@ func (b *Base) SetGrowth(growth float64) {
 // ReplaceRoutes takes over the routes of next. It returns the former index of each, or -1 for a new one. The
 // caller must have stopped all lanes, and must replace the Faults of all routes.
 func (b *Base) ReplaceRoutes(next Setup) (former []int) {
-	byRelay := make(map[ident.Name][]int, len(b.Plan.Routes))
-	for i, r := range b.Plan.Routes {
-		byRelay[r.Relay.Ref.Name] = append(byRelay[r.Relay.Ref.Name], i)
+	before, size := b.Plan.Routes, len(next.Plan.Routes)
+	head, tail := model.CommonRoutes(before, next.Plan.Routes)
+	byRelay := make(map[ident.Name][]int)
+	for i := head; i < len(before)-tail; i++ {
+		name := before[i].Relay.Ref.Name
+		byRelay[name] = append(byRelay[name], i)
 	}
-	var routes, errorRoutes []*Route
-	for i, r := range next.Plan.Routes {
-		at := -1
+	formerIndex := func(i int, r model.Route) int {
+		switch {
+		case i < head:
+			return i
+		case i >= size-tail:
+			return i - size + len(before)
+		}
 		for _, candidate := range byRelay[r.Relay.Ref.Name] {
-			if r.SameRelays(b.Plan.Routes[candidate]) {
-				at = candidate
-				break
+			if r.SameRelays(before[candidate]) {
+				return candidate
 			}
 		}
+		return -1
+	}
+
+	former = make([]int, 0, size)
+	routes, errorRoutes := make([]*Route, 0, size), make([]*Route, 0, size)
+	for i, r := range next.Plan.Routes {
+		at := formerIndex(i, r)
 		former = append(former, at)
 		if at >= 0 {
 			routes = append(routes, b.Routes[at])

@@ -14,7 +14,6 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/heap"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
-	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/operator/runtime"
 )
 
@@ -183,9 +182,9 @@ const (
 	routedStepBytes   = 16 << 20
 )
 
-// setRouteGrowth records by how much the routes of a plan multiply a result.
-func (o *Operator) setRouteGrowth(plan *model.Node) {
-	growth := int64(min(runtime.Growth(plan), types.MaxPayload))
+// setRouteGrowth records by how much the routes of a plan multiply a result. estimate is its runtime.Growth.
+func (o *Operator) setRouteGrowth(estimate float64) {
+	growth := int64(min(estimate, types.MaxPayload))
 	if growth < largeGrowth {
 		growth = 0
 	}

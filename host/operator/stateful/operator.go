@@ -148,7 +148,7 @@ func New(c Config) *Operator {
 	c.FlushesAtOnce = c.FlushesAtOnce || ast.IsGenerated(c.Plan.Definition)
 	o.Base = runtime.NewBase(c.Setup, config, o)
 	o.spec.Store(&c.Spec)
-	o.setRouteGrowth(c.Plan)
+	o.setRouteGrowth(runtime.Growth(c.Plan))
 	o.watermark.Store(origin.NoTime)
 	o.branching.Store(c.Plan.Branch)
 	if b := c.Plan.Branch; b != nil {
@@ -236,9 +236,9 @@ func (o *Operator) Idle() bool {
 // Reconfigure switches to a plan with the same relays and compatible state. The caller must have
 // stopped all lanes.
 func (o *Operator) Reconfigure(next *model.Node, spec Spec) {
-	o.Base.Reconfigure(next)
-	o.SetGrowth(runtime.Growth(next) + spec.inputGrowth())
-	o.setRouteGrowth(next)
+	growth := runtime.Growth(next)
+	o.ReconfigureWith(next, growth+spec.inputGrowth())
+	o.setRouteGrowth(growth)
 	o.branching.Store(next.Branch)
 	o.spec.Store(&spec)
 	// A new Differ or extension may have rows to send. The operator must be busy even before its lanes

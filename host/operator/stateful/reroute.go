@@ -22,11 +22,13 @@ func (o *Operator) Reroute(next runtime.Setup) {
 	for _, u := range o.units {
 		exits := make([]exit, len(former))
 		for i, at := range former {
-			exits[i] = u.newExit(i)
-			if at >= 0 { // its outlets may have rows
-				exits[i].outlet = u.exits[at].outlet
-				exits[i].faults.Outlet = u.exits[at].faults.Outlet
+			if at < 0 {
+				exits[i] = u.newExit(i)
+				continue
 			}
+			// Its outlets may have rows.
+			exits[i] = exit{u.exits[at].outlet, o.NewFaults(i, u.lane, u.branch)}
+			exits[i].faults.Outlet = u.exits[at].faults.Outlet
 		}
 		u.exits = exits
 		u.redirect(u.outbox.parcels, before)
@@ -52,7 +54,7 @@ func (neverParked) Unpark(*lanes.Lane) {}
 // redirect moves parcels from the routes of an earlier plan to the current ones with the same relays. If one has
 // none, the unit fails, and its next start sets those results aside.
 func (u *unit) redirect(parcels []*parcel, before *model.Node) {
-	if slices.EqualFunc(before.Routes, u.op.Plan.Routes, model.Route.SameRelays) {
+	if len(parcels) == 0 || slices.EqualFunc(before.Routes, u.op.Plan.Routes, model.Route.SameRelays) {
 		return
 	}
 	destinations := destinationsOf(u.op.Plan)

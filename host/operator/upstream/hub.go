@@ -41,8 +41,7 @@ type hubState struct {
 	outputs   map[ident.Task]origin.Output
 	remotes   map[ident.Task]*remote
 	listeners map[ident.Ref][]*listener
-	// below is the inverse of model.Feed.Above.
-	below map[ident.Ref][]ident.Ref
+	feedIndex
 	// missed has, by the storage name of a window processor and by local ingestor, what NoteWindows has recorded.
 	missed map[ident.Name]map[ident.Task]Missed
 }
@@ -64,11 +63,9 @@ type Feeds struct {
 	Local, Kept func(ident.Task) bool
 	// LagOf returns the lag of a local subtask of an ingestor. It must not wait.
 	LagOf func(ident.Task) origin.Lag
-
-	// By stateful operator.
-	producers     map[ident.Ref][]ident.Task
-	peers         map[ident.Ref][][]ident.Task
-	expirySources map[ident.Ref][]expirySource
+	// SameTasks declares that Tasks and Local answer as before for the operators of the previous graph
+	// that remain. The hub then does not visit the feeds that both graphs share.
+	SameTasks bool
 }
 
 type listener struct {
@@ -109,10 +106,7 @@ func (h *Hub) change(f func(*hubState)) {
 
 // with returns a copy of m with one more entry.
 func with[K comparable, V any](m map[K]V, key K, value V) map[K]V {
-	if m == nil {
-		return map[K]V{key: value}
-	}
-	next := maps.Clone(m)
+	next := writable(m)
 	next[key] = value
 	return next
 }
@@ -120,43 +114,20 @@ func with[K comparable, V any](m map[K]V, key K, value V) map[K]V {
 // SetFeeds switches to a new graph. It forgets the sources and outputs that are not kept.
 func (h *Hub) SetFeeds(f Feeds) {
 	h.change(func(s *hubState) {
+		previous := s.ByOperator
+		if !f.SameTasks || len(s.remotes) > 0 { // each graph gets new remotes
+			previous, s.feedIndex = nil, feedIndex{}
+		}
 		remotes := make(map[ident.Task]*remote)
-		watch := func(task ident.Task) {
-			if remotes[task] == nil && !f.Local(task) {
-				remotes[task] = newRemote()
-			}
-		}
-		f.producers = make(map[ident.Ref][]ident.Task, len(f.ByOperator))
-		f.expirySources = make(map[ident.Ref][]expirySource, len(f.ByOperator))
-		f.peers = make(map[ident.Ref][][]ident.Task)
-		s.below = make(map[ident.Ref][]ident.Ref)
-		for operator, feed := range f.ByOperator {
-			for above := range feed.Above {
-				s.below[above] = append(s.below[above], operator)
-			}
-			for _, refs := range feed.Peers {
-				var tasks []ident.Task
-				for _, ref := range refs {
-					tasks = append(tasks, f.Tasks(ref)...)
-				}
-				for _, task := range tasks {
-					watch(task)
-				}
-				f.peers[operator] = append(f.peers[operator], tasks)
-			}
-			for _, ref := range feed.Producers {
-				for _, task := range f.Tasks(ref) {
-					watch(task)
-					f.producers[operator] = append(f.producers[operator], task)
+		s.feedIndex = s.feedIndex.next(previous, f.ByOperator, func(ref ident.Ref) []ident.Task {
+			tasks := f.Tasks(ref)
+			for _, task := range tasks {
+				if remotes[task] == nil && !f.Local(task) {
+					remotes[task] = newRemote()
 				}
 			}
-			for ref, mayWait := range feed.ExpirySources { // these include the sources of its lapses
-				for _, task := range f.Tasks(ref) {
-					watch(task)
-					f.expirySources[operator] = append(f.expirySources[operator], expirySource{task, mayWait})
-				}
-			}
-		}
+			return tasks
+		})
 		s.Feeds, s.remotes, s.sources, s.outputs = f, remotes, maps.Clone(s.sources), maps.Clone(s.outputs)
 		maps.DeleteFunc(s.sources, func(task ident.Task, _ *Source) bool { return !f.Kept(task) })
 		maps.DeleteFunc(s.outputs, func(task ident.Task, _ origin.Output) bool { return !f.Kept(task) })

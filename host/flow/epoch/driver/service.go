@@ -209,7 +209,7 @@ func (s *Service) newCoordinatorLocked(group *epoch.Group) *epoch.Coordinator {
 	previous := s.previousWriters
 	succeeds := group.WriteLog != "" && previous != nil
 	keepsCommon := succeeds && !s.followedOutsideLocked(previous.CommonRecord(), group)
-	records := make(map[ident.Name]epoch.Record)
+	records := make(map[ident.Name]epoch.Record, len(group.Operators))
 	for name, op := range group.Operators {
 		if op.Table == "" {
 			continue

@@ -126,7 +126,7 @@ func (p *Port) State() *epoch.State {
 }
 
 // MarkUnchanged declares that the change before the next Configure has touched neither the operator nor anything
-// downstream. Its idle members then stay idle, even if their group is replaced.
+// downstream, so that it has the same epoch.Operator. Its idle members then stay idle, even if their group is replaced.
 func (p *Port) MarkUnchanged() { p.unchanged.Store(true) }
 
 // Role implements epoch.Port.
@@ -247,9 +247,10 @@ func (s *Shard) newGroupLocked(group *epoch.Group, ports []*Port) *localGroup {
 		if op.Table != "" {
 			g.update.State.Views[p.name] = view.initial.View(p.name)
 		}
+		unchanged := p.unchanged.Load() && p.group != nil
 		for _, m := range p.members {
 			m.listed = false
-			if p.unchanged.Load() && p.group != nil && !m.needsListing() {
+			if unchanged && !m.needsListing() {
 				g.noteNewest(m)
 				continue
 			}
@@ -257,7 +258,9 @@ func (s *Shard) newGroupLocked(group *epoch.Group, ports []*Port) *localGroup {
 			g.noteReport(m)
 		}
 		p.group = g
-		p.operator.Store(&op)
+		if !unchanged {
+			p.operator.Store(new(op))
+		}
 		p.view.Store(view)
 	}
 	s.sendLocked(g)

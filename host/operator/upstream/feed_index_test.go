@@ -1,0 +1,63 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package upstream
+
+import (
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model"
+)
+
+// describeIndex returns a text that is equal for equal indexes.
+func describeIndex(x feedIndex) string {
+	var lines []string
+	for above, operators := range x.below {
+		for _, operator := range operators {
+			lines = append(lines, fmt.Sprint(operator, " is below ", above))
+		}
+	}
+	for operator, sources := range x.expirySources {
+		for _, source := range sources {
+			lines = append(lines, fmt.Sprint(operator, " waits for ", source))
+		}
+	}
+	slices.Sort(lines)
+	return fmt.Sprint(len(x.below), lines, x.producers, x.peers)
+}
+
+func TestChangedFeedIndexEqualsANewOne(t *testing.T) {
+	random := rand.New(rand.NewPCG(91, 2))
+	draw := func() ident.Ref {
+		return ident.Ref{Kind: ident.KindWindow, Name: ident.Name(fmt.Sprint(random.IntN(12)))}
+	}
+	tasksOf := func(ref ident.Ref) []ident.Task { return []ident.Task{{Ref: ref}} }
+
+	var index feedIndex
+	feeds := map[ident.Ref]*model.Feed{}
+	for step := range 200 {
+		next := maps.Clone(feeds)
+		for range random.IntN(3) {
+			delete(next, draw())
+		}
+		for range random.IntN(3) {
+			next[draw()] = &model.Feed{
+				Above: map[ident.Ref]bool{draw(): true, draw(): true}, Producers: []ident.Ref{draw()},
+				Peers: [][]ident.Ref{{draw()}}, ExpirySources: map[ident.Ref]bool{draw(): random.IntN(2) == 0},
+			}
+		}
+		previous, described := index, describeIndex(index)
+		index = index.next(feeds, next, tasksOf)
+		feeds = next
+		if got, want := describeIndex(index), describeIndex(feedIndex{}.next(nil, feeds, tasksOf)); got != want {
+			t.Fatalf("step %d:\n got %s\nwant %s", step, got, want)
+		}
+		if describeIndex(previous) != described {
+			t.Fatalf("step %d has modified the previous index", step)
+		}
+	}
+}
