@@ -37,7 +37,7 @@ func (t *topology) activity() runtime.Activity {
 		})
 	}
 	// Upstream comes first, because an operator that finishes can make timers due downstream.
-	for _, c := range t.upstreamFirst {
+	for _, c := range t.upstreamFirst() {
 		if c.role != source {
 			probes = append(probes, c.activity)
 		}

@@ -200,7 +200,7 @@ func (t *topology) drainStateful() {
 // drainNextStateful drains the first stateful operator that needs it and reports whether there was
 // one. Calling it only when the graph is idle drains each operator once, after all upstream of it.
 func (t *topology) drainNextStateful() bool {
-	return slices.ContainsFunc(t.upstreamFirst, func(c *component) bool {
+	return slices.ContainsFunc(t.upstreamFirst(), func(c *component) bool {
 		s := c.stateful()
 		return s != nil && s.Drain()
 	})

@@ -58,7 +58,7 @@ func (t *topology) unrebuildable() []*component {
 		}
 	}
 	downstream := t.whole.Downstream(sources)
-	return slices.DeleteFunc(slices.Clone(t.upstreamFirst), func(c *component) bool {
+	return slices.DeleteFunc(slices.Clone(t.upstreamFirst()), func(c *component) bool {
 		return c.stateful() == nil || !slices.ContainsFunc(downstream, func(n *model.Node) bool { return n.Ref == c.ref })
 	})
 }

@@ -174,7 +174,8 @@ func (in inspection) traffic(plan *model.Node) (t describe.Traffic) {
 	}
 	key := keyOf(plan.Ref)
 	stored := in.e.storedTraffic(ident.ShardID{Domain: in.d.Name, Shard: in.d.ShardOfTask(in.task)})
-	edges := slices.Concat(loadEdges(plan, in.task.Subtask, in.d.Definitions.At(key).Created, stored))
+	created := in.d.Definitions.At(key).Created
+	edges := slices.Concat(loadEdges(plan, in.task.Subtask, created, stored, keptEdges{}))
 	if slices.ContainsFunc(edges, func(e *edge) bool { return e.stored > 0 }) {
 		for _, e := range edges {
 			put(e, 0)

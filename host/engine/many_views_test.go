@@ -17,6 +17,7 @@ import (
 	"github.com/nervix-go/nervix/host/engine/outline"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/modeltest"
 	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/operator/nodetest"
 	"github.com/nervix-go/nervix/test/kit/require"
@@ -208,33 +209,66 @@ func TestChangedTopologyEqualsANewOne(t *testing.T) {
 			stepsOf(t, n.scopeOf(statement))
 			n.must(n.apply(n.plannedMutation(statement)))
 			pass(time.Second)
-			expect := func(what string, got, want any) {
-				if !reflect.DeepEqual(got, want) {
-					t.Errorf("%s: %s differs", statement, what)
-				}
-			}
-			current := x.current()
-			expect("the revision", current.domain.Model, n.state.Domains[nodetest.Domain].Model)
-			expect("the outline", current.whole, outline.Empty().Next(current.graph, current.domain))
-			expect("the number of operators", len(current.byRef), len(current.whole.Plans))
-			expect("the number of buffers", len(current.relays), len(current.graph.Relays))
-			expect("an untouched component", current.find(untouched.task) == untouched, true)
-
-			relays := changedRelays(emptyTopology(), &topology{graph: current.graph, whole: current.whole})
-			expect("the internal relays", current.internal, current.internalRelays(nil, nil, relays, current.components))
-			expect("the homes of the relays", hasAllHomes(current), true)
-			for _, plan := range current.whole.Plans {
-				expect("the feed of "+plan.Ref.String(), x.hub.Feed(plan.Ref) == current.graph.Feeds()[plan.Ref], true)
-			}
-
-			fresh := grouping.Compute(grouping.Input{
-				Outline: current.whole, Domain: current.domain, DefersInputs: defersInputs,
-			}, nil)
-			x.changing.Lock()
-			expect("an epoch group", x.epochs.grouping.Groups, fresh.Groups)
-			x.changing.Unlock()
+			n.checkTopology(statement)
+			require.Equal(t, x.current().find(untouched.task) == untouched, true)
 		}
 	})
+}
+
+func TestTopologyAfterRandomChangesEqualsANewOne(t *testing.T) {
+	for seed := range uint64(3) {
+		bubble(t, func(n *node) {
+			n.runViews(1)
+			for statement := range modeltest.RandomChanges(seed, 50) {
+				n.must(n.apply(n.plannedMutation(statement)))
+				pass(time.Second)
+				n.checkTopology(fmt.Sprintf("seed %d, %s", seed, statement))
+			}
+		})
+	}
+}
+
+// checkTopology compares what the execution has derived step by step with what its graph gives at once.
+func (n *node) checkTopology(statement string) {
+	expect := func(what string, got, want any) {
+		if !reflect.DeepEqual(got, want) {
+			n.t.Errorf("%s: %s differs", statement, what)
+		}
+	}
+	x := n.e.execution(nodetest.Domain)
+	current := x.current()
+	whole := current.whole
+	expect("the revision", current.domain.Model, n.state.Domains[nodetest.Domain].Model)
+	expect("the outline", whole, outline.Empty().Next(current.graph, current.domain))
+	expect("the order", slices.Equal(whole.UpstreamFirst, whole.Upstream(whole.Plans)), true)
+	expect("the number of operators", len(current.byRef), len(whole.Plans))
+	expect("the number of buffers", len(current.relays), len(current.graph.Relays))
+	expect("the list of components", slices.Equal(current.components, current.running(whole.Plans)), true)
+
+	relays := changedRelays(emptyTopology(), &topology{graph: current.graph, whole: whole})
+	expect("the internal relays", current.internal, current.internalRelays(nil, nil, relays, current.components))
+	expect("the homes of the relays", hasAllHomes(current), true)
+	for _, c := range current.components {
+		expect("the plan of "+c.ref.String(), c.plan == whole.ByRef[c.ref], true)
+		expect("the feed of "+c.ref.String(), x.hub.Feed(c.ref) == current.graph.Feeds()[c.ref], true)
+		var written []ident.Name
+		for r := range c.outputs {
+			written = append(written, r.relay)
+		}
+		slices.Sort(written)
+		expect("an output of "+c.ref.String(), slices.Equal(written, whole.Outputs[c.plan]), true)
+
+		_, sent := loadEdges(c.plan, c.task.Subtask, c.created, nil, keptEdges{})
+		sameEdge := func(a, b *edge) bool { return a.name == b.name && a.relay == b.relay }
+		x.traffic.mu.Lock()
+		expect("an edge of "+c.ref.String(), slices.EqualFunc(c.sent, sent, sameEdge), true)
+		x.traffic.mu.Unlock()
+	}
+
+	fresh := grouping.Compute(grouping.Input{Outline: whole, Domain: current.domain, DefersInputs: defersInputs}, nil)
+	x.changing.Lock()
+	defer x.changing.Unlock()
+	expect("an epoch group", x.epochs.grouping.Groups, fresh.Groups)
 }
 
 func TestChangeInSplitDomainKeepsUntouchedComponents(t *testing.T) {

@@ -320,8 +320,16 @@ func (x *execution) wireBuffer(previous *topology, relay *model.Relay, p port) *
 // routesOf returns a route into each buffer that a component writes to, reusing those of its
 // predecessor in the previous topology, which may be nil.
 func (t *topology) routesOf(c, old *component) map[route]*owner.Producer {
-	routes := make(map[route]*owner.Producer, len(t.whole.Outputs[c.plan]))
-	for _, name := range t.whole.Outputs[c.plan] {
+	routes, relays := make(map[route]*owner.Producer), t.whole.Outputs[c.plan]
+	if continuesWriteLog(old, c) {
+		var outdated []ident.Name
+		outdated, relays = outline.ChangedRoutes(old.plan, c.plan)
+		routes = maps.Clone(old.outputs)
+		for _, name := range outdated {
+			delete(routes, route{relay: name}) // the log cannot write to a parallel relay
+		}
+	}
+	for _, name := range relays {
 		relay := t.graph.Relay(name)
 		for _, subtask := range written(c.plan, c.task.Subtask, relay) {
 			r := route{name, subtask}
@@ -333,6 +341,11 @@ func (t *topology) routesOf(c, old *component) map[route]*owner.Producer {
 		}
 	}
 	return routes
+}
+
+// continuesWriteLog reports whether c is the same running write log as old, which may be nil.
+func continuesWriteLog(old, c *component) bool {
+	return old != nil && old.instance == c.instance && ast.IsWriteLog(c.plan.Definition)
 }
 
 // route names a subtask of a relay that a component writes to.

@@ -23,12 +23,13 @@ func reroutesLive(plan *model.Node) bool {
 
 // compareRoutes is compareWiring for such an operator. It is drained unless it only gains routes.
 func compareRoutes(old, next *model.Node) action {
-	rerouted := *old
-	rerouted.Routes = next.Routes
-	switch {
-	case !rerouted.SameWiring(next):
+	before, after := *old, *next
+	before.Routes, after.Routes = nil, nil
+	common, _ := model.CommonRoutes(old.Routes, next.Routes)
+	switch shorter := min(len(old.Routes), len(next.Routes)); {
+	case !before.SameWiring(&after):
 		return recreate
-	case slices.EqualFunc(old.Routes, next.Routes[:min(len(old.Routes), len(next.Routes))], model.Route.SameRelays):
+	case slices.EqualFunc(old.Routes[common:], next.Routes[common:shorter], model.Route.SameRelays):
 		return reconfigure
 	}
 	return reconfigureDrained

@@ -80,8 +80,11 @@ func emitsUpdatingView(d *registry.Domain) bool {
 // allowFlushedPasses lets the result tables of a flush send their passes. They start without, because an execution
 // that restarts after its pause would fill the outboxes that it has just drained.
 func (p *pause) allowFlushedPasses() {
-	for _, c := range p.running(p.whole.Plans) {
-		if c.x.built.Flushing && c.ref.Kind == ident.KindResultTable {
+	for _, change := range p.changes {
+		if !change.x.built.Flushing {
+			continue
+		}
+		for _, c := range change.from.ofKind(ident.KindResultTable) {
 			tableOf(c).AllowPasses(versioned.Current)
 		}
 	}

@@ -115,7 +115,7 @@ func (x *execution) awaitLanes() {
 
 // wakeTimers makes the operators run the timers that are due, upstream first.
 func (t *topology) wakeTimers() {
-	for _, c := range t.upstreamFirst {
+	for _, c := range t.upstreamFirst() {
 		if timers, ok := c.op.(timerRunner); ok {
 			timers.Wake()
 		}

@@ -5,6 +5,7 @@ package engine
 import (
 	"maps"
 	"slices"
+	"sync"
 
 	"github.com/nervix-go/nervix/host/engine/outline"
 	"github.com/nervix-go/nervix/host/flow/relay/owner"
@@ -38,9 +39,12 @@ type topology struct {
 	// internal has the relays whose rows stay in the region.
 	internal region.Relays
 
-	// Derived by index.
-	byRef         map[ident.Ref][]*component // the subtasks of each operator
-	upstreamFirst []*component               // every component follows those that feed it
+	byRef map[ident.Ref][]*component // the subtasks of each operator; set by index
+	// ordered caches upstreamFirst, which most topologies of a busy catalog never need.
+	ordered struct {
+		sync.Once
+		components []*component
+	}
 }
 
 // topologyChange lists what two consecutive topologies do not share.
@@ -83,7 +87,12 @@ func (t *topology) index(previous *topology, replaced, changed []*component) {
 	for _, c := range changed {
 		t.byRef[c.ref] = append(t.byRef[c.ref], c)
 	}
-	t.upstreamFirst = t.running(t.whole.UpstreamFirst)
+}
+
+// upstreamFirst returns the components so that each follows those that feed it. The result is shared.
+func (t *topology) upstreamFirst() []*component {
+	t.ordered.Do(func() { t.ordered.components = t.running(t.whole.UpstreamFirst) })
+	return t.ordered.components
 }
 
 // find returns the component that runs a subtask, or nil.

@@ -139,14 +139,15 @@ func (e *Engine) totalsBeforeMoves(prev, next *registry.State) (totals map[ident
 }
 
 // loadEdges returns the edges of an operator with their stored history. An operator that was dropped
-// and created again starts at zero.
+// and created again starts at zero. It renumbers and reuses the kept ones.
 func loadEdges(
-	plan *model.Node, subtask ident.Subtask, created ident.Revision, stored map[state.Edge]state.Traffic,
+	plan *model.Node, subtask ident.Subtask, created ident.Revision, stored map[state.Edge]state.Traffic, kept keptEdges,
 ) (received, sent []*edge) {
+	indexOf := func(i int) uint32 { return uint32(subtask.Index)<<subtaskShift | uint32(i) }
 	load := func(relay *model.Relay, out bool, index int) *edge {
 		name := state.Edge{
 			Kind: ident.Name(plan.Ref.Kind.String()), Node: plan.StorageName(), Created: uint64(created),
-			Relay: relay.StorageName(), Out: out, Index: uint32(subtask.Index)<<subtaskShift | uint32(index),
+			Relay: relay.StorageName(), Out: out, Index: indexOf(index),
 		}
 		t := stored[name]
 		return &edge{name: name, relay: relay.Ref.Name, stored: t.Total, wall: loadRate(t.Wall), domain: loadRate(t.Domain)}
@@ -154,10 +155,28 @@ func loadEdges(
 	for i, in := range plan.Inputs {
 		received = append(received, load(in.Relay, false, i))
 	}
-	for i, r := range plan.Routes {
-		sent = append(sent, load(r.Relay, true, i))
+	sent = append(slices.Grow(sent, len(plan.Routes)), kept.head...)
+	for i := len(kept.head); i < len(plan.Routes)-len(kept.tail); i++ {
+		sent = append(sent, load(plan.Routes[i].Relay, true, i))
+	}
+	for _, e := range kept.tail {
+		e.name.Index = indexOf(len(sent))
+		sent = append(sent, e)
 	}
 	return received, sent
+}
+
+// keptEdges has the edges of the first and last routes of a write log that a change leaves alone. Their
+// counters continue, so they pass to the next component as they are.
+type keptEdges struct{ head, tail []*edge }
+
+// keptEdgesOf returns the edges that c takes from old, its predecessor. c may be nil.
+func keptEdgesOf(old, c *component) keptEdges {
+	if c == nil || !continuesWriteLog(old, c) {
+		return keptEdges{}
+	}
+	head, tail := model.CommonRoutes(old.plan.Routes, c.plan.Routes)
+	return keptEdges{old.sent[:head], old.sent[len(old.sent)-tail:]}
 }
 
 func loadRate(r state.Rates) observe.Rate {
@@ -174,12 +193,17 @@ func storedRate(r *observe.Rate) (s state.Rates) {
 
 // eachEdge calls visit with each edge and the operator's counter for it. traffic.mu must be held.
 func (c *component) eachEdge(visit func(e *edge, counter uint64)) {
+	c.eachEdgeExcept(keptEdges{}, visit)
+}
+
+// eachEdgeExcept is eachEdge without the kept edges.
+func (c *component) eachEdgeExcept(kept keptEdges, visit func(e *edge, counter uint64)) {
 	counts := c.op.Counts()
 	for i, e := range c.received {
 		visit(e, counts.Received[i].Rows)
 	}
-	for i, e := range c.sent {
-		visit(e, counts.Sent[i].Rows)
+	for i := len(kept.head); i < len(c.sent)-len(kept.tail); i++ {
+		visit(c.sent[i], counts.Sent[i].Rows)
 	}
 }
 
@@ -196,8 +220,10 @@ func (x *execution) publish(
 		return name
 	}
 	previous := make(map[state.Edge][]*edge)
+	kept := make(map[*instance]keptEdges)
 	for _, c := range change.replaced {
-		c.eachEdge(func(e *edge, counter uint64) {
+		kept[c.instance] = keptEdgesOf(c, next.find(c.task))
+		c.eachEdgeExcept(kept[c.instance], func(e *edge, counter uint64) {
 			e.count(counter)
 			h.storesDue = 2
 			previous[endpoints(e.name)] = append(previous[endpoints(e.name)], e)
@@ -207,8 +233,8 @@ func (x *execution) publish(
 		update()
 	}
 	for _, c := range change.changed {
-		c.received, c.sent = loadEdges(c.plan, c.task.Subtask, c.created, stored)
-		c.eachEdge(func(e *edge, counter uint64) {
+		c.received, c.sent = loadEdges(c.plan, c.task.Subtask, c.created, stored, kept[c.instance])
+		c.eachEdgeExcept(kept[c.instance], func(e *edge, counter uint64) {
 			if old := previous[endpoints(e.name)]; len(old) > 0 {
 				name, relay := e.name, e.relay
 				*e, previous[endpoints(name)] = *old[0], old[1:]

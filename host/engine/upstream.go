@@ -26,7 +26,7 @@ func (s site) upstream() origin.Upstream { return s.x.hub.Upstream(s.task) }
 // connectUpstream switches the hub to a new topology, and makes the ingestors that now feed a stateful
 // operator track their rows. An ingestor keeps tracking until it is stopped. The lanes must not run
 // meanwhile, and no new operator may have been opened. replaced is as in topologyChange.
-func (x *execution) connectUpstream(next *topology, replaced []*component) error {
+func (x *execution) connectUpstream(previous, next *topology, replaced []*component) error {
 	feeds := next.graph.Feeds()
 	if next.domain.Split() {
 		feeds = maps.Clone(feeds)
@@ -42,11 +42,18 @@ func (x *execution) connectUpstream(next *topology, replaced []*component) error
 			stopped[old.task] = true
 		}
 	}
+	oldPlans, _ := model.Difference(previous.whole.Plans, next.whole.Plans)
+	rescales := slices.ContainsFunc(oldPlans, func(old *model.Node) bool {
+		plan := next.whole.ByRef[old.Ref]
+		return plan != nil && plan.Parallelism != old.Parallelism
+	})
 	x.hub.SetFeeds(upstream.Feeds{
 		ByOperator: feeds, Ingestors: ingestors, Tasks: next.graph.Tasks, Local: next.holds,
 		Windowed: next.graph.WindowedRelays(), Tables: next.graph.TimedTables(),
 		LagOf: func(task ident.Task) origin.Lag { return x.lagOf(next.find(task)) },
 		Kept:  func(task ident.Task) bool { return !stopped[task] },
+
+		SameTasks: next.unmoved && !rescales,
 	})
 	if err := x.trackIngestors(next, trackedIngestors(next.graph)); err != nil {
 		return err

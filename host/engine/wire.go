@@ -178,7 +178,7 @@ func (x *execution) wire(change *diff, d *registry.Domain) error {
 		if x.region != nil {
 			x.region.SetInternal(next.internal)
 		}
-		unconnected = cmp.Or(x.connectUpstream(next, replaced), x.configureEpochs(next))
+		unconnected = cmp.Or(x.connectUpstream(previous, next, replaced), x.configureEpochs(next))
 	}
 	if previous.domain == nil {
 		swap() // no lane has work yet
@@ -209,20 +209,30 @@ func (x *execution) wire(change *diff, d *registry.Domain) error {
 // wireComponents adds the subtasks of the shard to next. It returns the calls that reconfigure those
 // that continue.
 func (x *execution) wireComponents(change *diff, next *topology) (updates []func(), err error) {
-	continues := func(plan *model.Node) bool { // with the same plan and the same buffers
-		running := change.from.byRef[plan.Ref]
-		outdated := func(c *component) bool { return c.plan != plan || c.released.Load() }
-		existed := len(running) > 0 || change.from.whole.ByRef[plan.Ref] == plan // perhaps in other shards
-		return next.unmoved && change.actions[plan.Ref] == keep && existed && !slices.ContainsFunc(running, outdated)
-	}
-	unwired := slices.DeleteFunc(slices.Clone(next.whole.Plans), continues)
+	unwired := change.unwired(next)
 	joinsRegion := regionPlans(next.whole, unwired)
-	for _, plan := range next.whole.Plans {
-		if len(unwired) == 0 || unwired[0] != plan {
-			next.components = append(next.components, change.from.byRef[plan.Ref]...)
+
+	// The other components continue with the same plans and the same buffers.
+	remaining := change.from.components
+	if !next.unmoved {
+		remaining = nil
+	}
+	next.components = make([]*component, 0, len(remaining)+len(unwired))
+	dropped, _ := model.Difference(change.from.whole.Plans, next.whole.Plans)
+	dropped = slices.DeleteFunc(dropped, func(plan *model.Node) bool { return next.whole.ByRef[plan.Ref] != nil })
+	for _, plan := range sortPlans(slices.Concat(unwired, dropped)) {
+		before, _ := slices.BinarySearchFunc(remaining, plan.Ref, func(c *component, ref ident.Ref) int {
+			return outline.Compare(c.ref, ref)
+		})
+		next.components = append(next.components, remaining[:before]...)
+		remaining = remaining[before:]
+		for len(remaining) > 0 && remaining[0].ref == plan.Ref {
+			remaining = remaining[1:]
+		}
+		if next.whole.ByRef[plan.Ref] == nil {
 			continue
 		}
-		unwired = unwired[1:]
+
 		a, k := change.actions[plan.Ref], x.engine.kinds[plan.Ref.Kind]
 		former := change.formerRef(plan)
 		for _, task := range outline.TasksOf(plan) {
@@ -259,7 +269,32 @@ func (x *execution) wireComponents(change *diff, next *topology) (updates []func
 			next.components = append(next.components, c)
 		}
 	}
+	next.components = append(next.components, remaining...)
 	return updates, nil
+}
+
+// unwired returns the operators of next that need other components than they have, in the order of its
+// plans. They may run in any shard.
+func (d *diff) unwired(next *topology) []*model.Node {
+	if !next.unmoved {
+		return next.whole.Plans
+	}
+	_, plans := model.Difference(d.from.whole.Plans, next.whole.Plans)
+	for ref := range d.actions {
+		plans = append(plans, next.whole.ByRef[ref])
+	}
+	for _, c := range d.from.components {
+		if c.released.Load() {
+			plans = append(plans, next.whole.ByRef[c.ref])
+		}
+	}
+	return sortPlans(slices.DeleteFunc(plans, func(plan *model.Node) bool { return plan == nil }))
+}
+
+// sortPlans puts some plans into the order of an outline, and removes the duplicates.
+func sortPlans(plans []*model.Node) []*model.Node {
+	slices.SortFunc(plans, func(a, b *model.Node) int { return outline.Compare(a.Ref, b.Ref) })
+	return slices.Compact(plans)
 }
 
 // site is what a kind needs to build or reconfigure an operator.
@@ -283,6 +318,7 @@ func (s site) setup() runtime.Setup {
 	if s.region != nil && !grouping.HoldsRows(s.plan) {
 		out.Losses = s.region.DelayLosses(out.Losses)
 	}
+	out.Targets = slices.Grow(out.Targets, len(plan.Routes))
 	for _, r := range plan.Routes {
 		out.Targets = append(out.Targets, runtime.Targets{Relay: s.target(r.Relay), Error: s.target(r.Policy.Relay)})
 	}
@@ -293,6 +329,9 @@ func (s site) setup() runtime.Setup {
 func (s site) target(relay *model.Relay) runtime.Target {
 	if relay == nil {
 		return nil
+	}
+	if relay.Parallelism <= 1 {
+		return s.outputs[route{relay.Ref.Name, ident.Subtask{}}]
 	}
 	var all runtime.Scatter
 	for _, subtask := range written(s.plan, s.task.Subtask, relay) {

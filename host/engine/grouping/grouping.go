@@ -223,41 +223,42 @@ func HoldsRows(plan *model.Node) bool {
 // applies backpressure to one that a pause or another group waits for.
 func (g *Grouping) describeGroups(in Input) {
 	var roots []*model.Node
-	members, levels := make(map[*model.Node][]*model.Node), make(map[*model.Node]int, len(g.whole.Plans))
+	members, levels := make(map[*model.Node][]*model.Node), make(map[*model.Node][]int)
 	for stage, plans := range g.whole.Stages {
 		for _, plan := range plans {
-			if g.Has(plan) {
-				root := g.root(plan)
-				if members[root] == nil {
-					roots = append(roots, root)
-				}
-				members[root] = append(members[root], plan)
+			if !g.Has(plan) {
+				continue
 			}
-			if plan.Ref.Kind != ident.KindIngestor {
-				levels[plan] = stage + 1
+			root, level := g.root(plan), stage+1
+			if plan.Ref.Kind == ident.KindIngestor {
+				level = 0
 			}
+			if members[root] == nil {
+				roots = append(roots, root)
+			}
+			members[root], levels[root] = append(members[root], plan), append(levels[root], level)
 		}
 	}
 	for _, root := range roots {
-		g.Groups = append(g.Groups, g.describe(members[root], levels, in))
+		g.Groups = append(g.Groups, g.describe(members[root], levels[root], in))
 	}
 }
 
-// describe returns the group of some operators, which are listed upstream first.
-func (g *Grouping) describe(plans []*model.Node, levels map[*model.Node]int, in Input) *epoch.Group {
+// describe returns the group of some operators, which are listed upstream first. levels has that of each.
+func (g *Grouping) describe(plans []*model.Node, levels []int, in Input) *epoch.Group {
 	group := &epoch.Group{Operators: make(map[ident.Name]epoch.Operator, len(plans)), Deferred: in.FinalOnly}
 	group.EarlyExports = make(map[ident.Name]ident.Name)
 	eventTime := slices.ContainsFunc(plans, FollowsWatermark)
 	eventual, id := make(map[*model.Node]string), fnv.New64a()
-	for _, plan := range plans {
+	for i, plan := range plans {
 		if reason := g.whyEventual(plan, eventual); reason != "" {
 			eventual[plan] = reason
 		}
 		group.Deferred = group.Deferred && eventual[plan] == "" && !g.needsEarlyResults(plan)
 		group.HasSenders = group.HasSenders || hasSenders(plan)
-		at := groupPosition{level: levels[plan], eventual: eventual[plan], aligned: g.aligned[plan], eventTime: eventTime}
+		at := groupPosition{level: levels[i], eventual: eventual[plan], aligned: g.aligned[plan], eventTime: eventTime}
 		if !HoldsRows(plan) { // it shares the last round, which saves one
-			at.level = levels[plans[len(plans)-1]]
+			at.level = levels[len(plans)-1]
 		}
 		description := g.describeOperator(plan, at)
 		_, _ = id.Write(description.hashed) // a hash never fails

@@ -68,13 +68,14 @@ func (g *Grouping) describeOperator(plan *model.Node, at groupPosition) *operato
 
 	op := &d.Operator
 	op.Title, op.Eventual = g.Title(plan), at.eventual
+	outputs := g.whole.Outputs[plan]
 	op.Role = epoch.Role{
-		Level: at.level, Feeds: make(map[ident.Name]bool), Aligned: at.aligned, EventTime: at.eventTime,
+		Level: at.level, Feeds: make(map[ident.Name]bool, len(outputs)), Aligned: at.aligned, EventTime: at.eventTime,
 		Ungated: at.eventual != "",
 	}
 	op.Readers = g.feedReaders(plan)
-	op.Next = make(map[ident.Name][]ident.Name)
-	for _, relay := range g.whole.Outputs[plan] {
+	op.Next = make(map[ident.Name][]ident.Name, len(outputs))
+	for _, relay := range outputs {
 		if g.feeds(relay) {
 			op.Feeds[relay] = true
 			op.Next[relay] = g.next(relay)

@@ -25,6 +25,9 @@ func (g *Grouping) feeds(relay ident.Name) bool {
 
 // next returns the nearest operators behind a relay that the group drains.
 func (g *Grouping) next(relay ident.Name) (names []ident.Name) {
+	if readers := g.whole.Readers[relay]; len(readers) == 1 && g.Has(readers[0]) && HoldsRows(readers[0]) {
+		return []ident.Name{readers[0].Ref.Name} // as for each of the many relays of the write log
+	}
 	passes := func(n *model.Node) []ident.Name {
 		if g.Has(n) && !HoldsRows(n) {
 			return g.whole.Outputs[n]

@@ -57,11 +57,16 @@ func (b *Backend) generation(d *registry.Domain, ref ident.Ref) (generation stri
 	if def == nil {
 		return "", false
 	}
-	generation = sortable(max(uint64(def.Created), uint64(def.Cleared), d.PositionEpoch))
+	return b.generationOf(d, def), true
+}
+
+// generationOf is generation for a definition of d.
+func (b *Backend) generationOf(d *registry.Domain, def *registry.Definition) string {
+	generation := sortable(max(uint64(def.Created), uint64(def.Cleared), d.PositionEpoch))
 	if b.PerRun {
 		generation += "/" + sortable(d.ClearingStarts())
 	}
-	return generation, true
+	return generation
 }
 
 // id returns the ID of a subtask's state in d.
@@ -75,16 +80,17 @@ func sortable(n uint64) string { return operator.GenerationAt(ident.Revision(n))
 // sweep deletes the state that is unreachable in s and in every later revision. A replica can hold
 // state that was created after s.
 func (b *Backend) sweep(s *registry.State, within func(ident.Ref) bool) {
+	future := sortable(uint64(s.Revision) + 1)
 	superseded := func(id keyed.ID) bool {
 		if id.Ref.Kind != b.Kind || !within(id.Ref) {
 			return false
 		}
-		d, current := s.Domains[id.Ref.Domain], sortable(uint64(s.Revision)+1)
+		d, current := s.Domains[id.Ref.Domain], future
 		if d != nil && d.Reservation != 0 && id.Generation == operator.GenerationAt(d.Reservation) {
 			return false
 		}
 		if def := d.FindStored(id.Ref.Kind, id.Ref.Name); def != nil {
-			current, _ = b.generation(d, def.Key.In(d.Name))
+			current = b.generationOf(d, def)
 		}
 		return id.Generation < current
 	}

@@ -33,6 +33,7 @@ type Outline struct {
 	definitions sorted.Map[registry.Key, *registry.Definition]
 	// queueing has the results of MayQueue.
 	queueing map[ident.Ref]bool
+	feeders  feeders
 }
 
 // Empty returns the outline of a graph without operators.
@@ -51,26 +52,104 @@ func (o *Outline) Next(graph *model.Graph, d *registry.Domain) *Outline {
 		ByRef: maps.Clone(o.ByRef), Outputs: maps.Clone(o.Outputs),
 		Readers: maps.Clone(o.Readers), Writers: maps.Clone(o.Writers),
 	}
-	removed, added := model.Difference(o.Plans, next.Plans)
-	for _, plan := range removed {
+	moves := findMoves(o.Plans, next.Plans)
+	for _, plan := range moves.removed {
 		removeUser(next.Readers, InputsOf(plan), plan)
-		removeUser(next.Writers, o.Outputs[plan], plan)
 		delete(next.ByRef, plan.Ref)
 		delete(next.Outputs, plan)
 	}
-	for _, plan := range added {
-		_, written := catalog.RelaysOf(plan.Definition)
-		written = append(written, plan.LetterRelays()...)
-		slices.Sort(written)
+	for _, plan := range moves.added {
 		next.ByRef[plan.Ref] = plan
-		next.Outputs[plan] = slices.Compact(written)
+		next.Outputs[plan] = o.outputsOf(plan)
 		addUser(next.Readers, InputsOf(plan), plan)
-		addUser(next.Writers, next.Outputs[plan], plan)
 	}
-	next.UpstreamFirst = next.Upstream(next.Plans)
-	next.findStages()
+
+	rewritten := make(map[ident.Name]bool) // the relays that gain or lose a writer
+	for _, plan := range moves.removed {
+		if next.ByRef[plan.Ref] == nil {
+			next.replaceWriter(o, plan, nil, rewritten)
+		}
+	}
+	for _, plan := range moves.added {
+		next.replaceWriter(o, o.ByRef[plan.Ref], plan, rewritten)
+	}
+
+	stale := make(map[*model.Node]bool)
+	for relay := range rewritten {
+		for _, reader := range next.Readers[relay] {
+			stale[reader] = true
+		}
+	}
+	next.feeders = next.findFeeders(o.feeders, moves, stale)
+	next.UpstreamFirst, next.Stages = next.feeders.order(next.Plans)
 	next.findQueueing(d)
 	return next
+}
+
+// outputsOf returns the entry in Outputs for a plan that is new to o.
+func (o *Outline) outputsOf(plan *model.Node) []ident.Name {
+	if former := o.ByRef[plan.Ref]; former != nil && ast.IsWriteLog(plan.Definition) && ast.IsWriteLog(former.Definition) {
+		lost, gained := ChangedRoutes(former, plan)
+		written := slices.Clone(o.Outputs[former])
+		for _, relay := range lost {
+			if at, found := slices.BinarySearch(written, relay); found {
+				written = slices.Delete(written, at, at+1)
+			}
+		}
+		for _, relay := range gained {
+			if at, found := slices.BinarySearch(written, relay); !found {
+				written = slices.Insert(written, at, relay)
+			}
+		}
+		return written
+	}
+	_, written := catalog.RelaysOf(plan.Definition)
+	written = append(written, plan.LetterRelays()...)
+	slices.Sort(written)
+	return slices.Compact(written)
+}
+
+// ChangedRoutes compares two plans of the write log. It returns the relays that each writes through the
+// routes which are not model.CommonRoutes. A relay can be in both lists.
+func ChangedRoutes(old, next *model.Node) (before, after []ident.Name) {
+	head, tail := model.CommonRoutes(old.Routes, next.Routes)
+	relaysOf := func(routes []model.Route) (relays []ident.Name) {
+		for _, route := range routes[head : len(routes)-tail] {
+			relays = append(relays, route.Relay.Ref.Name)
+			if route.Policy.Relay != nil {
+				relays = append(relays, route.Policy.Relay.Ref.Name)
+			}
+		}
+		return relays
+	}
+	return relaysOf(old.Routes), relaysOf(next.Routes)
+}
+
+// replaceWriter updates Writers for an operator that has the plan old in previous, and next in o. Either
+// may be nil. It adds the relays that only one of them writes to rewritten.
+func (o *Outline) replaceWriter(previous *Outline, old, next *model.Node, rewritten map[ident.Name]bool) {
+	onlyNext := []*model.Node{next} // shared by the many relays of the write log
+	before, after := previous.Outputs[old], o.Outputs[next]
+	for len(before)+len(after) > 0 {
+		switch {
+		case len(before) > 0 && len(after) > 0 && before[0] == after[0]:
+			if len(o.Writers[after[0]]) == 1 {
+				o.Writers[after[0]] = onlyNext
+			} else {
+				removeUser(o.Writers, before[:1], old)
+				addUser(o.Writers, after[:1], next)
+			}
+			before, after = before[1:], after[1:]
+		case len(after) == 0 || len(before) > 0 && before[0] < after[0]:
+			removeUser(o.Writers, before[:1], old)
+			rewritten[before[0]] = true
+			before = before[1:]
+		default:
+			addUser(o.Writers, after[:1], next)
+			rewritten[after[0]] = true
+			after = after[1:]
+		}
+	}
 }
 
 // addUser adds an operator to the readers or writers of some relays, in the order of PlansOf. It copies
@@ -78,10 +157,7 @@ func (o *Outline) Next(graph *model.Graph, d *registry.Domain) *Outline {
 func addUser(users map[ident.Name][]*model.Node, relays []ident.Name, plan *model.Node) {
 	for _, relay := range relays {
 		list := users[relay]
-		at := sort.Search(len(list), func(i int) bool {
-			other := list[i].Ref
-			return plan.Ref.Kind != ident.KindRelay && (other.Kind == ident.KindRelay || catalog.CompareRefs(other, plan.Ref) > 0)
-		})
+		at := sort.Search(len(list), func(i int) bool { return Compare(list[i].Ref, plan.Ref) > 0 })
 		users[relay] = slices.Insert(slices.Clip(list), at, plan)
 	}
 }
@@ -93,24 +169,6 @@ func removeUser(users map[ident.Name][]*model.Node, relays []ident.Name, plan *m
 		if len(users[relay]) == 0 {
 			delete(users, relay)
 		}
-	}
-}
-
-// findStages sets Stages.
-func (o *Outline) findStages() {
-	firstReader := make(map[ident.Name]int, len(o.Writers)) // by relay, the stage after its last writer
-	for _, plan := range o.UpstreamFirst {
-		n := 0
-		for _, in := range plan.Inputs {
-			n = max(n, firstReader[in.Relay.Ref.Name])
-		}
-		for _, relay := range o.Outputs[plan] {
-			firstReader[relay] = max(firstReader[relay], n+1)
-		}
-		if n == len(o.Stages) {
-			o.Stages = append(o.Stages, nil)
-		}
-		o.Stages[n] = append(o.Stages[n], plan)
 	}
 }
 
@@ -279,13 +337,19 @@ func (o *Outline) TouchesRescaled(plan *model.Node, next *model.Graph) bool {
 
 // PlansOf returns the operators of a graph, followed by those that keep the state of its relays.
 func PlansOf(graph *model.Graph) []*model.Node {
-	plans := slices.Clip(graph.Nodes)
-	for _, relay := range graph.Relays {
-		if relay.Materialized {
-			plans = append(plans, relay.StatePlan())
-		}
+	return append(slices.Clip(graph.Nodes), graph.StatePlans()...)
+}
+
+// Compare orders operators as PlansOf does.
+func Compare(a, b ident.Ref) int {
+	switch aIsRelay, bIsRelay := a.Kind == ident.KindRelay, b.Kind == ident.KindRelay; {
+	case aIsRelay == bIsRelay:
+		return catalog.CompareRefs(a, b)
+	case aIsRelay:
+		return 1
+	default:
+		return -1
 	}
-	return plans
 }
 
 // IsSource reports whether an operator brings rows into the graph from outside.
