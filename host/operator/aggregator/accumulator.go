@@ -35,7 +35,11 @@ func overflowUnless(fits bool, call *model.AggregatorCall) error {
 	if fits {
 		return nil
 	}
-	return errors.New(call.Function + " does not fit " + call.Type.String())
+	return errors.New(overflowText(call))
+}
+
+func overflowText(call *model.AggregatorCall) string {
+	return call.Function + " does not fit " + call.Type.String()
 }
 
 func newAccumulator(plan *model.Aggregator, index int) (made accumulator) {

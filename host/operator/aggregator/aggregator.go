@@ -19,6 +19,7 @@ import (
 	"github.com/nervix-go/nervix/host/flow/lag"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/operator/feed"
+	"github.com/nervix-go/nervix/host/operator/finite"
 	"github.com/nervix-go/nervix/host/operator/runtime"
 	"github.com/nervix-go/nervix/host/operator/stateful"
 	"github.com/nervix-go/nervix/host/storage/keyed"
@@ -77,6 +78,11 @@ func Spec(plan *model.Aggregator) stateful.Spec {
 		spec.Lag = policy
 	}
 	return spec
+}
+
+// Finite returns the constructor of the operator that replaces the machine for finite input, or nil.
+func Finite(plan *model.Aggregator) finite.Constructor {
+	return finite.Grouping(plan, finite.GroupingRules{Failure: failure, OverflowText: overflowText})
 }
 
 type machine struct {

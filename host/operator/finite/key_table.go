@@ -51,9 +51,14 @@ const (
 // Len returns the number of keys.
 func (t *KeyTable) Len() int { return t.count }
 
-// Bytes returns the memory of the table.
-func (t *KeyTable) Bytes() int64 {
-	return int64(8*(len(t.slots)+cap(t.words)+cap(t.tailEnds)) + cap(t.tails))
+// BytesWith estimates the memory of the table once it has so many further keys. It omits the bytes of those
+// that are long texts or nested values.
+func (t *KeyTable) BytesWith(keys int) int64 {
+	slots := len(t.slots)
+	if t.count+keys > t.Cap() {
+		slots = 2 << bits.Len(uint(t.count+keys-1))
+	}
+	return int64(8*(slots+slots/2*max(t.width, 1)+cap(t.tailEnds)) + cap(t.tails))
 }
 
 // Cap returns the number of keys that fit before the table doubles its memory.
@@ -92,7 +97,7 @@ func (t *KeyTable) lookUp(keys []arrow.Array, numbers []int32, insert bool) {
 // shift returns the number of low bits of a hash that are not part of its position.
 func (t *KeyTable) shift() uint { return uint(bits.LeadingZeros64(uint64(len(t.slots)-1))) & 63 }
 
-// prefetch loads the first slot of each row, and then the key in that slot.
+// prefetch loads the first slot of each row, then the key in that slot, and then its tail.
 func (t *KeyTable) prefetch(chunk *keyChunk) {
 	slots, shift := t.slots, t.shift()
 	var sum uint64
@@ -108,7 +113,25 @@ func (t *KeyTable) prefetch(chunk *keyChunk) {
 		}
 		sum += words[at]
 	}
+	if len(chunk.tails) > 0 && len(t.tails) > 0 {
+		sum += t.prefetchTails(chunk)
+	}
 	chunk.loaded = sum
+}
+
+// prefetchTails loads the first and last byte of the tails. The table must have one.
+func (t *KeyTable) prefetchTails(chunk *keyChunk) (sum uint64) {
+	slots, shift, tails, ends := t.slots, t.shift(), t.tails, t.tailEnds
+	for _, hash := range chunk.hashes {
+		slot := slots[hash>>shift]
+		var number int
+		if (slot^hash)>>32 == 0 {
+			number = min(max(int(slot&numberMask)-1, 0), len(ends)-1)
+		}
+		from, to := ends[max(number-1, 0)], ends[number]
+		sum += uint64(tails[min(from, len(tails)-1)]) + uint64(tails[max(to-1, 0)])
+	}
+	return sum
 }
 
 // probe numbers the rows of a chunk from first on. It stops at a new key that does not fit, and returns that

@@ -110,11 +110,14 @@ func TestKeyTableNumbersLikeEncodedKeys(t *testing.T) {
 // With this many keys, some share the half of their hash that a slot has.
 func TestKeyTableKeepsManyKeysApart(t *testing.T) {
 	const rows = 400_000
-	values := make([]any, rows)
+	values, texts := make([]any, rows), make([]any, rows)
 	for i := range values {
-		values[i] = int64(i) << 20
+		values[i], texts[i] = int64(i)<<20, ""
+		if i%1000 == 500 {
+			texts[i] = "a text that has a tail"
+		}
 	}
-	keys := []arrow.Array{columns.Build(types.Of(types.I64), values, 0)}
+	keys := []arrow.Array{columns.Build(types.Of(types.I64), values, 0), columns.Build(types.Of(types.String), texts, 0)}
 	var table KeyTable
 	for _, lookUp := range []func([]arrow.Array, []int32){table.Insert, table.Find, table.Insert} {
 		numbers := make([]int32, rows)

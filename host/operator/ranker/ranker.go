@@ -8,6 +8,8 @@
 //   - finalOver and runningOver emit each result once, when the watermark has made it final.
 //   - matcher finds the sequences of rows that match a pattern.
 //
+// sortedOver is no machine. It computes the same window functions for a query, whose rows are sorted at once.
+//
 // The subkey of a row has three parts: its partition key, its sort key, and its remaining fields, which
 // break ties. If the partition is a window, its key starts with the end of that. A row whose summed weight
 // is not positive counts as absent.
@@ -152,9 +154,7 @@ func (m *machine) addChange(b keyed.Branch, row int) {
 	key = m.order.Append(key, row)
 	sortEnd := len(key)
 	if size := sortEnd - partitionEnd; size > maxSortKeyBytes {
-		reason := fmt.Sprintf("the values of ORDER BY take %d bytes, and the limit is %d; "+
-			"sort by a prefix, such as left(text, 1000)", size, maxSortKeyBytes)
-		m.refused = append(m.refused, failure(row, "order_by", expr.Overflow, reason))
+		m.refused = append(m.refused, sortKeyFailure(row, size))
 		return
 	}
 	m.subkeys = m.ties.Append(key, row)
@@ -162,6 +162,13 @@ func (m *machine) addChange(b keyed.Branch, row int) {
 		branch: b, subkey: m.subkeys[start:], row: uint32(row),
 		partitionEnd: uint32(partitionEnd - start), sortEnd: uint32(sortEnd - start),
 	})
+}
+
+// sortKeyFailure returns the failure of a row whose sort key has size bytes, which exceeds maxSortKeyBytes.
+func sortKeyFailure(row, size int) runtime.Failure {
+	reason := fmt.Sprintf("the values of ORDER BY take %d bytes, and the limit is %d; "+
+		"sort by a prefix, such as left(text, 1000)", size, maxSortKeyBytes)
+	return failure(row, "order_by", expr.Overflow, reason)
 }
 
 func failure(row int, operation string, kind expr.Kind, reason string) runtime.Failure {

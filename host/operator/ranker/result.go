@@ -55,11 +55,17 @@ func (m *machine) emitResult(s *stateful.Step, b keyed.Branch, eventTime int64, 
 		m.out.Add(s, b, eventTime, 1, fields, m.result.row)
 	case errors.Is(err, rowcodec.ErrMalformed):
 		s.Err = err
-	case errors.As(err, new(argumentError)):
-		m.report(s, b, eventTime, fields, failure(0, "over", expr.InvalidArgument, err.Error()))
 	default:
-		m.report(s, b, eventTime, fields, failure(0, opAggregate, expr.Overflow, err.Error()))
+		m.report(s, b, eventTime, fields, callFailure(err))
 	}
+}
+
+// callFailure converts the error of a window function.
+func callFailure(err error) runtime.Failure {
+	if errors.As(err, new(argumentError)) {
+		return failure(0, "over", expr.InvalidArgument, err.Error())
+	}
+	return failure(0, opAggregate, expr.Overflow, err.Error())
 }
 
 // report sends a stored row to the error policy.

@@ -18,6 +18,7 @@ import (
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/operator/aggregator"
 	"github.com/nervix-go/nervix/host/operator/expander"
+	"github.com/nervix-go/nervix/host/operator/finite"
 	"github.com/nervix-go/nervix/host/operator/joiner"
 	"github.com/nervix-go/nervix/host/operator/ranker"
 	"github.com/nervix-go/nervix/host/operator/runtime"
@@ -28,23 +29,28 @@ import (
 	"github.com/nervix-go/nervix/host/storage/keyed/rowcodec"
 )
 
-// An operatorPlan describes the machine of a stage.
+// An operatorPlan describes the machine of a stage, and the finite operator that can replace it.
 type operatorPlan struct {
 	node *model.Node
 	spec stateful.Spec
 	// storesRows means that its state can grow with its input.
 	storesRows bool
+	// newFinite is nil if only the machine can compute the stage.
+	newFinite finite.Constructor
 }
 
 func newOperatorPlan(node *model.Node) *operatorPlan {
 	p := &operatorPlan{node: node, storesRows: true}
 	switch node.Ref.Kind {
 	case ident.KindAggregator:
-		p.spec = aggregator.Spec(model.PlanOf[model.Aggregator](node))
+		plan := model.PlanOf[model.Aggregator](node)
+		p.spec, p.newFinite = aggregator.Spec(plan), aggregator.Finite(plan)
 	case ident.KindJoiner:
-		p.spec = joiner.Spec(model.PlanOf[model.Joiner](node))
+		plan := model.PlanOf[model.Joiner](node)
+		p.spec, p.newFinite = joiner.Spec(plan), finite.Join(plan)
 	case ident.KindRanker:
-		p.spec = ranker.Spec(model.PlanOf[model.Ranker](node))
+		plan := model.PlanOf[model.Ranker](node)
+		p.spec, p.newFinite = ranker.Spec(plan), ranker.Finite(plan)
 	default: // the compiler generates no other kind for a query
 		p.spec = expander.Spec(model.PlanOf[model.Expander](node))
 		p.storesRows = false
@@ -57,7 +63,8 @@ func (p *operatorPlan) withAggregator(variant *model.Aggregator) *operatorPlan {
 	return &operatorPlan{node: p.node, spec: aggregator.Spec(variant), storesRows: true}
 }
 
-// An operatorCursor feeds a machine one whole input after the other, and returns its final results.
+// An operatorCursor feeds a machine one whole input after the other, and returns its final results. If the
+// plan has a finite operator and the state need not spill to a log, it leaves that work to a finiteDriver.
 //
 // A machine retracts only what it has emitted before its first input ended: a ranker the rows that it has displaced
 // since, and a join the rows that it padded before it saw the other side. Such results are withheld until the end.
@@ -66,10 +73,11 @@ type operatorCursor struct {
 	stage  *sqlapi.Stage
 	plan   *operatorPlan
 	inputs []cursor
-	// log is nil unless the operator has run out of memory in an earlier attempt.
+	// log is nil unless the state of a single key may exceed the memory.
 	log *stateLog
 
-	// machine is nil before the first call of next, and again when it has finished. remainder is set then.
+	// machine is nil before the first call of next, and again when it has finished. remainder is set then,
+	// or from the start to a finiteDriver.
 	machine   *stateful.Transient
 	remainder cursor
 	// unread has the indexes of the inputs that have not ended, in the order in which they are read.
@@ -131,6 +139,10 @@ func (c *operatorCursor) start() (err error) {
 		}
 		c.unread = []int{stored, 1 - stored}
 	}
+	if c.plan.newFinite != nil && c.log == nil {
+		c.remainder = c.newFiniteDriver()
+		return nil
+	}
 	var log keyed.Log
 	if c.log != nil {
 		log = c.log
@@ -166,10 +178,8 @@ func (c *operatorCursor) advance() error {
 		return c.run.interruption
 	case c.log != nil && c.log.err != nil:
 		return c.log.err
-	case errors.Is(err, stateful.ErrStepTooLarge):
-		return query.NewError(fault.QueryMemory, err.Error(), "use smaller groups or frames, or give the node more memory")
 	case err != nil:
-		return err
+		return stepError(err)
 	case step != nil:
 		return c.accept(step)
 	case len(c.unread) == 0:
@@ -203,6 +213,14 @@ func (c *operatorCursor) advance() error {
 	return nil
 }
 
+// stepError converts stateful.ErrStepTooLarge, and returns any other error unchanged.
+func stepError(err error) error {
+	if errors.Is(err, stateful.ErrStepTooLarge) {
+		return query.NewError(fault.QueryMemory, err.Error(), "use smaller groups or frames, or give the node more memory")
+	}
+	return err
+}
+
 // accept takes the results of a step, unless a row has failed or the state is too large.
 func (c *operatorCursor) accept(step *stateful.Step) error {
 	if len(step.Rejections) > 0 {
@@ -218,10 +236,8 @@ func (c *operatorCursor) accept(step *stateful.Step) error {
 
 	// Frames, results and the log cannot spill, so they count only on the node.
 	buffered := c.machine.FrameBytes() - c.bufferBytes
-	for _, result := range c.results {
-		for _, column := range slices.Concat(result.Columns[:]...) {
-			buffered += int64(batch.ValueBytes(column.Data(), 0, column.Len()))
-		}
+	for i := range c.results {
+		buffered += resultBytes(&c.results[i])
 	}
 	if c.log != nil {
 		buffered += c.log.memory()
@@ -231,18 +247,19 @@ func (c *operatorCursor) accept(step *stateful.Step) error {
 	return c.run.reserve(growth + buffered)
 }
 
+func resultBytes(result *stateful.Result) (bytes int64) {
+	for _, column := range slices.Concat(result.Columns[:]...) {
+		bytes += int64(batch.ValueBytes(column.Data(), 0, column.Len()))
+	}
+	return bytes
+}
+
 func (c *operatorCursor) rowError(failures []runtime.Failure) error {
 	return c.run.rowError(cmp.Or(c.stage.SQL, "the query"), fault.Span{}, failures[0])
 }
 
-// route computes the fields of the stage for a result. It returns the rows that are final, or nil.
-func (c *operatorCursor) route(result *stateful.Result) (arrow.RecordBatch, error) {
-	if len(result.Failures) > 0 && len(result.Failures[0]) > 0 {
-		return nil, c.rowError(result.Failures[0])
-	}
-	for _, counter := range c.distinct {
-		counter.replaceResults(model.PlanOf[model.Aggregator](c.plan.node), result.Columns[expr.RecordInput])
-	}
+// construct computes the fields of the stage for a result.
+func (c *operatorCursor) construct(result *stateful.Result) (arrow.RecordBatch, error) {
 	bench := c.run.bench()
 	bench.BeginColumns(result.Columns, result.Rows, nil, c.run.now)
 	defer bench.End()
@@ -250,7 +267,21 @@ func (c *operatorCursor) route(result *stateful.Result) (arrow.RecordBatch, erro
 	if len(bench.Out.Failures) > 0 {
 		return nil, c.rowError(runtime.FromConstruct(nil, bench.Out.Failures[:1]))
 	}
-	rows := array.NewRecordBatch(c.stage.Schema.Arrow(), bench.Out.Columns, int64(result.Rows))
+	return array.NewRecordBatch(c.stage.Schema.Arrow(), bench.Out.Columns, int64(result.Rows)), nil
+}
+
+// route returns the rows of the stage that are final in a result of the machine, or nil.
+func (c *operatorCursor) route(result *stateful.Result) (arrow.RecordBatch, error) {
+	if len(result.Failures) > 0 && len(result.Failures[0]) > 0 {
+		return nil, c.rowError(result.Failures[0])
+	}
+	for _, counter := range c.distinct {
+		counter.replaceResults(model.PlanOf[model.Aggregator](c.plan.node), result.Columns[expr.RecordInput])
+	}
+	rows, err := c.construct(result)
+	if err != nil {
+		return nil, err
+	}
 
 	record := result.Columns[expr.RecordInput]
 	weights := record[len(record)-1].(*array.Int64).Int64Values()
@@ -272,7 +303,7 @@ func (c *operatorCursor) route(result *stateful.Result) (arrow.RecordBatch, erro
 		row = encoder.AppendRow(row[:0], i)
 		growth += c.withheld.add(row, weight)
 	}
-	err := c.run.reserve(growth)
+	err = c.run.reserve(growth)
 	if err == nil && c.log != nil && c.withheld.bytes > c.run.partitionBytes() {
 		err = c.withheld.spill(c.run)
 	}

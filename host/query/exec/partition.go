@@ -20,9 +20,9 @@ import (
 )
 
 // A query that runs out of memory before its first result starts again over the same snapshot, with
-// its largest operator partitioned. If a single key is still too large, its machine spills to a
-// stateLog. A query that fits in memory thus pays nothing, and one that does not restarts at most once
-// for each operator.
+// its largest operator partitioned. If a single key is still too large, it gets a machine, which spills
+// to a stateLog. A query that fits in memory thus pays nothing, and one that does not restarts at most
+// once for each operator.
 
 const (
 	// A partition, and the buffer of each input, takes this fraction of the query's memory, up to a limit.
@@ -34,6 +34,8 @@ const (
 	restartDivisor = 16
 	// hashPrefixBytes is the size of the hash and the sequence number before each spilled row.
 	hashPrefixBytes = 16
+	// bucketBits is the number of leading bits of a hash by which the sizes of spilled rows are counted.
+	bucketBits = 10
 )
 
 // restartPartitioned prepares another attempt after an error, and reports whether that can help.
@@ -134,8 +136,11 @@ func (p *operatorPlan) hasOneGroup() bool {
 }
 
 // A partitionedCursor computes an operator whose state does not fit in memory. It sorts the inputs
-// on disk by the hash of their key, and runs a new machine for each range of hashes. A range ends when
-// its machine is full, so no estimate of the size is needed.
+// on disk by the hash of their key, and runs a new operator for each range of hashes. A range ends when
+// its operator is full, so no estimate of the total size is needed.
+//
+// A range cannot end within a key, and a finite operator cannot spill. So the hashes that may have a large key
+// form ranges of their own, which get machines.
 type partitionedCursor struct {
 	run    *run
 	stage  *sqlapi.Stage
@@ -253,13 +258,23 @@ func matchesNothing(join *model.Joiner, keys []arrow.Array, row int) bool {
 func (c *partitionedCursor) nextPartition() *operatorCursor {
 	partition := &operatorCursor{
 		run: c.run, stage: c.stage, plan: c.plan, inputs: make([]cursor, len(c.sorted)), unread: c.order,
-		log: c.run.newStateLog(c.plan),
 	}
 	stored := c.sorted[c.order[0]]
+	largeBytes := c.run.partitionBytes() / 2
+	needsMachine := func(hash uint64) bool { return c.plan.newFinite == nil || *stored.bucketOf(hash) > largeBytes }
+	hasMachine := needsMachine(stored.hash)
+	if hasMachine {
+		partition.log = c.run.newStateLog(c.plan)
+	}
 	lastHash := stored.hash
+	// heldBytes lags by a batch, which a finite operator takes whole. inputBytes estimates its state without that lag.
+	var inputBytes int64
 	partition.inputs[c.order[0]] = stored.takeWhile(func(hash uint64) bool {
-		if partition.heldBytes() < c.run.partitionBytes() {
+		if max(partition.heldBytes(), inputBytes) < c.run.partitionBytes() && needsMachine(hash) == hasMachine {
 			lastHash = hash
+		}
+		if !hasMachine {
+			inputBytes += int64(len(stored.head)) + c.plan.spec.EntryBytes
 		}
 		return hash == lastHash
 	})
@@ -280,6 +295,8 @@ type hashedRows struct {
 	order *rankOrder
 	// count and bytes describe all rows.
 	count, bytes int64
+	// buckets has the bytes of the rows by the leading bits of their hash.
+	buckets [1 << bucketBits]int64
 
 	// head is the next row with its prefix, or nil at the end. hash is that of head.
 	head []byte
@@ -326,12 +343,15 @@ func (h *hashedRows) add(rows arrow.RecordBatch, hashes []uint64) error {
 		}
 		h.count++
 		h.bytes += int64(len(key) + len(data))
+		*h.bucketOf(hash) += int64(len(data))
 	}
 	if err := h.run.reserveDisk(h.bytes - before); err != nil {
 		return err
 	}
 	return h.memory.update()
 }
+
+func (h *hashedRows) bucketOf(hash uint64) *int64 { return &h.buckets[hash>>(64-bucketBits)] }
 
 func (h *hashedRows) hasMore() bool { return h.head != nil }
 

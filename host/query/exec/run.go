@@ -281,7 +281,7 @@ func (r *run) newStageCursor(stage *sqlapi.Stage) cursor {
 	}
 	plan := r.plan.operators[stage]
 	spills := slices.Contains(r.partitioned, stage)
-	if top := plan.sortedRanker(); top != nil && top.Limit > 0 && (spills || top.Limit > maxMachineLimit) {
+	if top := plan.sortedRanker(); top != nil && top.Limit > 0 && (spills || top.Limit > maxInMemoryRank) {
 		return r.sortedTop(stage, inputs)
 	}
 	if spills && !plan.hasOneGroup() {

@@ -17,9 +17,9 @@ import (
 	"github.com/nervix-go/nervix/host/storage/keyed/rowcodec"
 )
 
-// maxMachineLimit is the largest limit for which a ranker's machine runs. It visits all kept rows for
-// each batch, so a sort is faster beyond that.
-const maxMachineLimit = 1 << 16
+// maxInMemoryRank is the largest limit for which a ranker starts in memory. A greater one keeps most of its
+// input, as for an OFFSET without LIMIT.
+const maxInMemoryRank = 1 << 16
 
 // sortedRanker returns the plan of a ranker whose input may be sorted first, or else nil.
 func (p *operatorPlan) sortedRanker() *model.Ranker {
@@ -112,7 +112,7 @@ func (c *rankCounter) withinLimit(rows arrow.RecordBatch) *stateful.Result {
 	return result
 }
 
-// sortedTop computes a ranker with a limit by an external sort instead of its machine.
+// sortedTop computes a ranker with a limit by an external sort instead of in memory.
 func (r *run) sortedTop(stage *sqlapi.Stage, inputs []cursor) cursor {
 	plan := r.plan.operators[stage]
 	sorter := &partitionedCursor{run: r, stage: stage, plan: plan, inputs: inputs}

@@ -165,6 +165,7 @@ var edges = []edge{
 	{"host/operator", "host/operator/stateful", "the driver of the kinds with keyed state"},
 	{"host/operator/stateful", "host/operator/region", "its units can commit together"},
 	{"host/operator", "host/operator/feed", "the kinds that store their results send them to new views"},
+	{"host/operator", "host/operator/finite", "relational kinds give their functions and failures to the operators of queries"},
 	{"host/operator/resulttable", "host/operator/versioned", "it is a versioned table"},
 	{"host/operator/keyedtable", "host/operator/versioned", "so is a table with a key"},
 	{"host/operator", "host/operator/materialized", "any kind may depend on materialized relays"},
