@@ -7,12 +7,15 @@ import (
 	"database/sql/driver"
 	"encoding"
 	"encoding/json"
+	"encoding/json/jsontext"
+	jsonv2 "encoding/json/v2"
 	"errors"
 	"fmt"
 	"math"
 	"reflect"
 	"slices"
 	"time"
+	"unicode/utf8"
 
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/wire"
@@ -58,10 +61,12 @@ func encodeArgument(argument any) (value json.RawMessage, typeName string, err e
 	if err != nil {
 		return nil, "", err
 	}
-	// Marshal writes this escape only in place of invalid bytes.
-	escapes := bytes.ReplaceAll(value, []byte(`\\`), nil)
-	if bytes.Contains(escapes, []byte(`\ufffd`)) && !hasOwnJSON(argument) {
-		return nil, "", errors.New("it is not UTF-8; pass []byte")
+	// Marshal writes the replacement character in place of invalid bytes, but valid text may have it too.
+	if bytes.ContainsRune(value, utf8.RuneError) && !hasOwnJSON(argument) {
+		_, err := jsonv2.Marshal(argument, json.DefaultOptionsV1(), jsontext.AllowInvalidUTF8(false))
+		if err != nil {
+			return nil, "", errors.New("it is not UTF-8; pass []byte")
+		}
 	}
 	return value, statedType(reflect.ValueOf(argument)), nil
 }
