@@ -21,12 +21,13 @@ PASSWORD = "app-password"
 USERS = {
     "app": ["ALL ON *.*"],
     # What the manual names for a sink, without and with CREATE IF MISSING.
-    "writer": ["SELECT, INSERT ON test*.*"],
-    "creator": ["SELECT, INSERT, CREATE DATABASE, CREATE TABLE, ALTER ADD COLUMN ON test*.*"],
+    "writer": ["SELECT, INSERT ON test*.*", "SHOW TABLES ON *.*"],
+    "creator": ["SELECT, INSERT, CREATE DATABASE, CREATE TABLE, ALTER ADD COLUMN ON test*.*", "SHOW TABLES ON *.*"],
     # The catalog hides other tables and columns from this one.
     "narrow": [
         "SELECT, INSERT ON hidden_views.t",
         "SELECT(id, v, _version, _deleted), INSERT(id, v, _version, _deleted) ON hidden_columns.t",
+        "SELECT(id, v, _version, _deleted), INSERT(id, v, _version, _deleted), SHOW COLUMNS ON shown_columns.t",
     ],
 }
 # A row policy hides all rows of these tables, by database.

@@ -86,10 +86,11 @@ install_tpc() {
 
 # The dependencies of chDB serve only its data frames.
 install_clickhouse() {
-  [[ ! -f $cache/clickhouse/ready ]] || return 0
+  local package=chdb-core==26.12.0
+  ! grep -qsxF "$package" "$cache/clickhouse/ready" || return 0
   python3 -m venv "$cache/clickhouse"
-  "$cache/clickhouse/bin/pip" install --quiet --disable-pip-version-check --no-deps chdb-core==26.9.0
-  touch "$cache/clickhouse/ready"
+  "$cache/clickhouse/bin/pip" install --quiet --disable-pip-version-check --no-deps "$package"
+  echo "$package" >"$cache/clickhouse/ready"
 }
 
 # dbt needs other versions of several packages than the Python clients do. Its version 1.12 downloads a

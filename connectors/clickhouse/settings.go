@@ -20,6 +20,9 @@ const (
 	// viewTokensVersion is the first release that derives a token for each materialized view. Earlier ones
 	// would take the blocks of different views for duplicates, and keep a duplicate from the views instead.
 	viewTokensVersion serverVersion = 2407
+	// allViewsVersion is the last release that is known to list all views of a table to every user who sees
+	// the table. Release 26.12 omits those on which the user has no grant.
+	allViewsVersion serverVersion = 2609
 )
 
 const (

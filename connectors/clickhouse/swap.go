@@ -113,7 +113,15 @@ func (s swapper) Protect(ctx context.Context, table string, r descriptor.Replace
 	if err := s.checkReplicas(ctx, table, r.NewName(table)); err != nil {
 		return err
 	}
-	return s.checkRowPolicies(ctx, table, r)
+	if err := s.checkRowPolicies(ctx, table, r); err != nil {
+		return err
+	}
+	listsAll, err := s.listsAllViews(ctx)
+	if err == nil && !listsAll {
+		return sdk.UnusableTarget(s.qualified(table), "it must be replaced, and may have materialized views that "+
+			"the user cannot see; run GRANT SHOW TABLES ON *.* TO the user")
+	}
+	return err
 }
 
 // checkRowPolicies returns an error until the user has repeated the policies of table for the names of its

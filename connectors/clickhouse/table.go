@@ -89,6 +89,10 @@ func (s *sink) loadPlan(ctx context.Context, mayCreate bool) (*plan, error) {
 			"create it, or add CREATE IF MISSING"))
 	}
 	table := tables[0]
+	if table.Definition == "" && s.schema.Keyed() { // release 26.12 hides it from a user with grants on columns
+		return nil, errors.New("the user may not see its definition, so an update could leave the old row; " +
+			"grant SHOW COLUMNS on the whole table")
+	}
 	p, err := newPlan(s.schema, table, columns)
 	if err != nil {
 		return nil, err

@@ -29,7 +29,7 @@ var (
 )
 
 // viewGraph describes the table, its materialized views, and everything that those write. The catalog
-// hides the objects on which the user has no grant. With one of them, deduplicates and
+// hides the objects on which the user has no grant. If there may be one, deduplicates and
 // singleTarget are false.
 type viewGraph struct {
 	// deduplicates means that a repeated insert is harmless to all of them.
@@ -44,7 +44,11 @@ type viewGraph struct {
 // readViewGraph follows the table's materialized views through the catalog. settings are those of the
 // inserts, and affect only deduplicates.
 func (s *sink) readViewGraph(ctx context.Context, settings url.Values) (viewGraph, error) {
-	graph := viewGraph{deduplicates: true, singleTarget: true}
+	listsAll, err := s.listsAllViews(ctx)
+	if err != nil {
+		return viewGraph{}, err
+	}
+	graph := viewGraph{deduplicates: listsAll, singleTarget: listsAll}
 	root := tableName{s.database, s.table}
 	seen := map[tableName]bool{}
 	for queue := []tableName{root}; len(queue) > 0; queue = queue[1:] {
@@ -100,6 +104,19 @@ func (s *sink) readViewGraph(ctx context.Context, settings url.Values) (viewGrap
 		graph.singleTarget = graph.singleTarget && (forwards || ends)
 	}
 	return graph, nil
+}
+
+// listsAllViews reports whether the catalog names every materialized view of a table to the user.
+func (s *sink) listsAllViews(ctx context.Context) (bool, error) {
+	version, err := s.readServerVersion(ctx)
+	if err != nil {
+		return false, err
+	}
+	if version <= allViewsVersion {
+		return true, nil
+	}
+	result, err := s.client.post(ctx, []byte("CHECK GRANT SHOW TABLES ON *.*"), nil) // it takes no FORMAT
+	return strings.TrimSpace(string(result)) == "1", err
 }
 
 // engineDeduplicates reports whether a table with an engine clause ignores an insert with a known token.

@@ -43,7 +43,7 @@ func (t *attempt) deliver(ctx context.Context, from, to int) error {
 }
 
 const deduplicationAdvice = "to make retries harmless, set non_replicated_deduplication_window on the table and " +
-	"the targets of its views, and grant SHOW TABLES on them"
+	"the targets of its views, and grant SHOW TABLES ON *.*"
 
 // resolveViewError finishes an insert that has failed in a materialized view. After an error, the next
 // attempt continues here, unless repeating the insert is known to be harmless.
@@ -128,7 +128,7 @@ func (t *attempt) resolveWithoutTable(graph viewGraph) error {
 		t.doubt = "an insert was repeated, so rows may count twice in materialized views: " + failure.Error() +
 			"; " + deduplicationAdvice
 	}
-	reason := "other views may already have them, or are hidden without SHOW TABLES"
+	reason := "other views may already have them, or are hidden without SHOW TABLES ON *.*"
 	if graph.singleTarget {
 		reason = "some partitions may already have them; to avoid that, lower MAX BATCH SIZE and let the user set " +
 			delayedStreamsSetting

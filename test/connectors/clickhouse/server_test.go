@@ -23,9 +23,16 @@ func TestHiddenColumnOfThePartitionKey(t *testing.T) {
 	f.create("CREATE TABLE $db.t (id Int64, v Int64, day Date DEFAULT today(), " + engine + "PARTITION BY day ORDER BY id")
 	f.start(keyed, toExisting)
 	f.send(`{"id":1,"v":1}`)
-	f.AwaitDescribed("EMITTER writer", "a column that the user may not read")
+	f.AwaitDescribed("EMITTER writer", "grant SHOW COLUMNS on the whole table")
+}
 
-	f.create("DROP TABLE $db.t", "CREATE TABLE $db.t (id Int64, v Int64, day Date, "+engine+"ORDER BY id")
+func TestUnreadableColumnOutsideTheKey(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.useDatabase("shown_columns", "narrow")
+	f.create("CREATE TABLE $db.t (id Int64, v Int64, day Date, " + engine + "ORDER BY id")
+	f.start(keyed, toExisting)
+	f.send(`{"id":1,"v":1}`)
 	f.await(current, "1 1")
 }
 
