@@ -59,6 +59,7 @@ func (c *scanCursor) next() (_ arrow.RecordBatch, err error) {
 		if err != nil {
 			return nil, err
 		}
+		c.pending = scanExtremes(c.pending, c.plan.Extremes)
 	}
 	if c.plan.Relation.System && len(c.pending) > 0 {
 		c.pending = nil

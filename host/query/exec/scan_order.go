@@ -95,3 +95,21 @@ func (r *run) openRoot(w window) cursor {
 	}
 	return root
 }
+
+// scanExtremes replaces each scan of a range with one for each extreme, which can end after its first row.
+func scanExtremes(scans []query.Scan, extremes []sqlapi.Extreme) (limited []query.Scan) {
+	if len(extremes) == 0 {
+		return scans
+	}
+	for _, scan := range scans {
+		if scan.Keys != nil {
+			limited = append(limited, scan)
+			continue
+		}
+		for _, extreme := range extremes {
+			scan.First = &query.FirstRows{Field: extreme.Field, Descending: extreme.Greatest, Count: 1}
+			limited = append(limited, scan)
+		}
+	}
+	return limited
+}

@@ -248,6 +248,15 @@ type StoredScan struct {
 	// Filter is nil, or a condition over the fields of the relation. Arguments lists those that it reads.
 	Filter    ast.Expr
 	Arguments []int
+	// Extremes, if not nil, means that the reader needs only a row for each of them, and accepts any row more than
+	// once. It requires that Filter is nil.
+	Extremes []Extreme
+}
+
+// An Extreme is the least or the greatest value of a field, apart from null.
+type Extreme struct {
+	Field    ident.Name
+	Greatest bool
 }
 
 // A Constraint compares a field of a relation with constants of its type.

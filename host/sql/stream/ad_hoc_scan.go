@@ -93,11 +93,6 @@ func argumentsOf(e *plan.Expr) (indexes []int) {
 
 // describeAccess describes for EXPLAIN how the rows are found.
 func describeAccess(scan *sqlapi.StoredScan) string {
-	fixed := func(field int) bool {
-		return slices.ContainsFunc(scan.Constraints, func(c sqlapi.Constraint) bool {
-			return c.Field == field && c.Op == ast.OpEq
-		})
-	}
 	starts := func(fields []int) bool {
 		return len(fields) > 0 && slices.ContainsFunc(scan.Constraints, func(c sqlapi.Constraint) bool {
 			return c.Field == fields[0]
@@ -106,14 +101,23 @@ func describeAccess(scan *sqlapi.StoredScan) string {
 	switch key := scan.Relation.Key; {
 	case scan.Relation.FromSource:
 		return "reads its source"
-	case starts(key) && !slices.ContainsFunc(key, func(field int) bool { return !fixed(field) }):
+	case starts(key) && !slices.ContainsFunc(key, func(field int) bool { return !isFixed(scan, field) }):
 		return "key lookup"
+	case scan.Extremes != nil:
+		return "ends of a key or index"
 	case starts(key):
 		return "key range"
 	case slices.ContainsFunc(scan.Relation.Indexes, starts):
 		return "index range"
 	}
 	return "all rows"
+}
+
+// isFixed reports whether a scan has an equality for a field.
+func isFixed(scan *sqlapi.StoredScan, field int) bool {
+	return slices.ContainsFunc(scan.Constraints, func(c sqlapi.Constraint) bool {
+		return c.Field == field && c.Op == ast.OpEq
+	})
 }
 
 // constraintOps has the operator of a constraint, and the one that includes its bound.

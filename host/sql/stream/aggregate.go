@@ -60,6 +60,7 @@ func (g *generator) aggregate(n *plan.Aggregate, needed plan.ColumnSet) *stream 
 	}
 	if w == nil || !g.suitsProcessor(w, windowed) {
 		s := g.lower(n.Input, a.reads())
+		g.readOnlyExtremes(n, calls, s)
 		if g.splits(s, nil, a) {
 			return g.twoStages(s, nil, a)
 		}

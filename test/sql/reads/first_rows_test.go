@@ -4,6 +4,8 @@ package reads
 
 import (
 	"fmt"
+	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -38,5 +40,46 @@ func testFirstRows(t *testing.T, cluster *nodes.Cluster) {
 	db.Expect("SELECT 1 // (n - 700) FROM t ORDER BY n DESC LIMIT 1", "0")
 	db.Run("BEGIN; DELETE FROM t WHERE n < 5")
 	db.Expect("SELECT n FROM t ORDER BY n LIMIT 1", "5")
+	db.Expect("SELECT min(n) FROM t", "5")
 	db.Run("ROLLBACK")
+	checkExtremes(t, db)
+}
+
+// min and max have the same results whether or not they read only the ends of a key or index.
+func checkExtremes(t *testing.T, db *database) {
+	for _, c := range []struct {
+		calls, from string
+		readsEnds   bool
+	}{
+		{"max(n)", "t WHERE true", true},
+		{"min(n), max(n), min(v), max(v)", "t WHERE true", true},
+		{"min(u), max(u) || '!'", "t WHERE true", true},
+		{"min(n), max(n)", "t WHERE n > 15 AND n < 700", true},
+		{"min(n), max(n)", "t WHERE n > 9999", true},
+		{"min(s), max(s)", "t WHERE n = 17", true},
+		{"min(v), max(v)", "t WHERE u = '2'", true},
+		{"min(n), max(n)", "t WHERE v = 100", true},
+		{"min(s), max(s), max(n)", "latest WHERE true", true},
+		{"min(s)", "t WHERE true", false},
+		{"max(n), count(*)", "t WHERE true", false},
+		{"max(-n)", "t WHERE true", false},
+		{"max(n) FILTER (WHERE v = 3)", "t WHERE true", false},
+		{"max(n, 3)", "t WHERE true", false},
+		{"max(n)", "t WHERE s LIKE '1%'", false},
+		{"max(n)", "t WHERE n + v < 50", false},
+	} {
+		query := "SELECT " + c.calls + " FROM " + c.from
+		db.Expect(query, db.Run(query+" AND random() < 2"))
+		if plan := db.Run("EXPLAIN " + query); strings.Contains(plan, "ends of a key or index") != c.readsEnds {
+			t.Errorf("%s has the plan\n%s", query, plan)
+		}
+	}
+	db.Expect("SELECT count(*) FROM (SELECT max(n) FROM t GROUP BY u)", "12")
+
+	// The table has more than 2,500 rows. A scan reads the last one of each key group, and those that tie.
+	plan := db.Run("EXPLAIN ANALYZE SELECT max(n) FROM t")
+	scanned := regexp.MustCompile(`index; rows=(\d+)`).FindStringSubmatch(plan)
+	if scanned == nil || nodes.Must(strconv.Atoi(scanned[1])) > 1000 {
+		t.Errorf("the scan does not end early:\n%s", plan)
+	}
 }
