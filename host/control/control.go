@@ -157,6 +157,7 @@ func newCore(ctx context.Context, cfg Config) *core {
 	c.ctx, c.cancel = context.WithCancelCause(ctx)
 	c.preflight.Sources = c.describeSource
 	c.preflight.Watermarks = c.watermarkOf
+	c.preflight.StoredRows = c.storedRows
 	c.unwatch = cfg.Log.Watch(c.states.set)
 	return c
 }

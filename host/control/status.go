@@ -60,3 +60,13 @@ func (c *core) watermarkOf(operator ident.Ref) (ns int64, ok bool) {
 	status, err := statusOf[watermarkStatus](c.ctx, c, operator)
 	return status.Watermark.Time.UnixNano(), err == nil && !status.Watermark.Time.IsZero()
 }
+
+// storedRows implements planner.Domain.StoredRows.
+func (c *core) storedRows(resultTable ident.Ref) int64 {
+	type rowsStatus struct{ State struct{ Rows int64 } }
+	status, err := statusOf[rowsStatus](c.ctx, c, resultTable)
+	if err != nil {
+		return 0
+	}
+	return status.State.Rows
+}

@@ -32,8 +32,12 @@ type FileStatistics interface {
 }
 
 // CompilerWithSizes returns a compiler that plans joins and aggregations by the statistics of tables over files
-// that end. It uses none if statistics is nil or Environment.TableBytes is set.
-func CompilerWithSizes(statistics FileStatistics) *sqlapi.Compiler {
+// that end, and by the rows that tables and views store. It uses neither if statistics is nil or
+// Environment.TableBytes is set.
+//
+// storedRows returns 0 for an unknown number. It is called only for the inputs of a view whose plan could
+// depend on it, and may be nil.
+func CompilerWithSizes(statistics FileStatistics, storedRows func(relation ident.Name) int64) *sqlapi.Compiler {
 	type fileCatalog interface {
 		File(ast.Definition) (root, path string)
 	}
@@ -71,7 +75,12 @@ func CompilerWithSizes(statistics FileStatistics) *sqlapi.Compiler {
 			}
 			return 0
 		}
-		return CompileView(v, env)
+		if storedRows == nil || env.Keep != nil { // the latter reads operators instead of tables
+			return CompileView(v, env)
+		}
+		return compileView(v, env, rules.List, func(relation ident.Name) int64 {
+			return remember("rows of "+string(relation), func() int64 { return storedRows(relation) })
+		})
 	}
 	return c
 }
@@ -83,7 +92,7 @@ func CompilerWith(list []rules.Rule) *sqlapi.Compiler {
 		CompileCapture: CompileCapture,
 		CompileScan:    CompileScan,
 		CompileView: func(v *ast.CreateView, env Environment) (*Plan, fault.Diagnostics, fault.Diagnostics) {
-			return compileView(v, env, list)
+			return compileView(v, env, list, nil)
 		},
 	}
 }

@@ -16,12 +16,16 @@ import (
 
 // CompileView compiles a view. The plan is nil if there are errors.
 func CompileView(v *ast.CreateView, env Environment) (result *Plan, warnings, errs fault.Diagnostics) {
-	return compileView(v, env, rules.List)
+	return compileView(v, env, rules.List, nil)
 }
 
-func compileView(v *ast.CreateView, env Environment, list []rules.Rule) (result *Plan, warnings, errs fault.Diagnostics) {
+// compileView is CompileView with a list of rules, and with plan.Context.StoredRows.
+func compileView(
+	v *ast.CreateView, env Environment, list []rules.Rule, storedRows func(ident.Name) int64,
+) (result *Plan, warnings, errs fault.Diagnostics) {
 	defer plan.Recover(&errs)
 	ctx := plan.NewContext(v.Name.Span)
+	ctx.StoredRows = storedRows
 	c := &viewCompiler{rules: list, plans: map[ident.Name]*Plan{}}
 	result = c.compile(ctx, v, env)
 	return result, ctx.Warnings, nil

@@ -53,6 +53,8 @@ type Domain struct {
 	Sources infer.Describer
 	// Watermarks is nil if the operators cannot be observed.
 	Watermarks generations.WatermarkReader
+	// StoredRows returns the number of rows in a result table, or 0 if that is unknown. It may be nil.
+	StoredRows func(resultTable ident.Ref) int64
 	// User runs the statements.
 	User ident.Name
 	// Options are added to those of each check.
@@ -168,6 +170,15 @@ func (d Domain) repair(view ident.Ref) generations.Repair {
 	return marks.New(d.Stored, d.Catalog).Repair(view)
 }
 
+// rowsOf returns the number of rows that a table or view stores, or 0 if that is unknown.
+func (d Domain) rowsOf(relation ident.Name) int64 {
+	writer := d.Catalog.OnlyWriter(relation)
+	if d.StoredRows == nil || !d.Running || writer == nil || writer.DefKind() != ident.KindResultTable {
+		return 0
+	}
+	return d.StoredRows(d.Catalog.Ref(writer))
+}
+
 // check validates model statements whose versions are bound.
 func (d Domain) check(stmts []ast.Statement) (*model.Candidate, fault.Diagnostics) {
 	options := append(slices.Clip(d.Options), d.pace(), d.dialect(), d.memoryRoom(),
@@ -175,7 +186,7 @@ func (d Domain) check(stmts []ast.Statement) (*model.Candidate, fault.Diagnostic
 		model.CompileProtobuf(d.compileProtobuf),
 		model.ValidateHashMaps(d.validateHashMap), model.HostFunctions(d.Functions), model.StoreSpelling(!d.Running),
 		model.Started(d.Stored.Starts(), d.Running), model.FailedStarts(d.Stored.FailedStarts),
-		model.CompareModules(d.sameModule), model.CompileSQL(sql.CompilerWithSizes(d.FileStatistics)),
+		model.CompareModules(d.sameModule), model.CompileSQL(sql.CompilerWithSizes(d.FileStatistics, d.rowsOf)),
 		model.DescribeSources(d.Sources), model.ActingUser(d.User), model.ReadWatermarks(d.Watermarks),
 		model.Repairs(d.repair))
 	return model.CheckChanges(d.Catalog, stmts, options...)

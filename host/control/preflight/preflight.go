@@ -60,6 +60,8 @@ type Validator struct {
 	Sources infer.Describer
 	// Watermarks observes the operators of the views that are changed.
 	Watermarks generations.WatermarkReader
+	// StoredRows is planner.Domain.StoredRows.
+	StoredRows func(resultTable ident.Ref) int64
 	// Feeds is nil to use the local file system.
 	Feeds FeedsFunc
 	// FileRoot is the base of relative client roots on this node.
@@ -99,6 +101,7 @@ func (v *Validator) Read(d *registry.Domain) (planner.Domain, fault.Diagnostics)
 func (v *Validator) ReadAs(d *registry.Domain, user ident.Name) (planner.Domain, fault.Diagnostics) {
 	at, bad := v.Read(d)
 	at.Sources, at.Watermarks, at.User = v.Sources, v.Watermarks, user
+	at.StoredRows = v.StoredRows
 	return at, bad
 }
 

@@ -72,8 +72,10 @@ func (c *compilation) planFrom(
 		}
 		return table.Parallelism.Count() > 1 && !env.Paced
 	}
-	if astutil.CompiledOf(c.Before.Find(c.After.Ref(view))).Generation == generation {
-		// This plan decides whether the state stays valid, which must not depend on the sizes of files.
+	// The plan of the current generation decides whether its state stays valid, which must not depend on the
+	// sizes of tables. Nor may a pending generation get statistics that it was staged without.
+	isCurrent := astutil.CompiledOf(c.Before.Find(c.After.Ref(view))).Generation == generation
+	if isCurrent || c.adopted != nil && len(c.adopted.Statistics) == 0 {
 		env.TableBytes = func(ident.Name) int64 { return 0 }
 	}
 	env.Statistics = map[string]int64{}

@@ -43,8 +43,9 @@ type Context struct {
 	TextOfEquals func(*Expr) *Expr
 
 	Warnings fault.Diagnostics
-	// TableBytes returns the size of a table, or 0 if that is unknown. It may be nil.
-	TableBytes func(table ident.Name) int64
+	// TableBytes returns the size of a table's files, and StoredRows the number of rows that a table or view
+	// stores. Each returns 0 if that is unknown, and may be nil.
+	TableBytes, StoredRows func(ident.Name) int64
 	// ParameterCount is the number of the statement's parameters. Further arguments are literals.
 	ParameterCount int
 

@@ -2,7 +2,11 @@
 
 package plan
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/nervix-go/nervix/host/nspl/ast"
+)
 
 // AtMostOneRow reports whether n is known to have no more than one row, for each outer row if it is
 // correlated. While a row is being replaced, an operator can still see two.
@@ -39,6 +43,51 @@ func (c *Context) IsKey(n Node, given ColumnSet) bool {
 		return n.Type.FiltersLeft() || c.IsKey(n.Right, withEqualColumns(given.Union(c.Columns(n.Left)), n.On))
 	}
 	return false
+}
+
+// IsKeyOfJoins is IsKey that follows the inner joins at n in any order. The key of one input fixes its row,
+// whose columns may be equated with the key of another input, and so on. For example, shops.id is a key of
+//
+//	regions JOIN cities ON cities.region = regions.id JOIN shops ON shops.city = cities.id
+//
+// IsKey does not do this itself, because it would take exponential time for nested subqueries.
+func (c *Context) IsKeyOfJoins(n Node, given ColumnSet) bool {
+	var conditions []*Expr
+	var inputs []Node
+	var collect func(Node)
+	collect = func(n Node) {
+		join, ok := n.(*Join)
+		if !ok || join.Type != ast.InnerJoin || join.AsOf || join.Current {
+			inputs = append(inputs, n)
+			return
+		}
+		for _, condition := range join.On {
+			conditions = append(conditions, condition.MapArgs((*Expr).WithoutWidening))
+		}
+		collect(join.Left)
+		collect(join.Right)
+	}
+	collect(n)
+
+	for len(inputs) > 0 {
+		given = withEqualColumns(given, conditions)
+		fixed := slices.IndexFunc(inputs, func(input Node) bool { return c.IsKey(input, given) })
+		if fixed < 0 {
+			return false
+		}
+		given = given.Union(c.Columns(inputs[fixed]))
+		inputs = slices.Delete(inputs, fixed, fixed+1)
+	}
+	return true
+}
+
+// WithoutWidening returns the argument of a cast to a wider integer, which keeps different values apart.
+// It returns any other expression as it is.
+func (e *Expr) WithoutWidening() *Expr {
+	if e.Op == OpCast && !e.Fallible && e.Type.Scalar.Integer() && e.Args[0].Type.Scalar.Integer() {
+		return e.Args[0]
+	}
+	return e
 }
 
 // withEqualColumns adds the columns that a condition equates with a value of the given ones.

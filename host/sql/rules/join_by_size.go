@@ -3,6 +3,7 @@
 package rules
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/nervix-go/nervix/host/nspl/ast"
@@ -10,8 +11,6 @@ import (
 )
 
 const (
-	// minReorderedBytes is the size of the largest table below which joins keep their order.
-	minReorderedBytes = 1 << 20
 	// maxReorderedTables bounds the time that reordering takes, which is cubic.
 	maxReorderedTables = 24
 	// minGain is the factor by which another order must seem cheaper. The estimates are rough.
@@ -21,6 +20,9 @@ const (
 // joinBySize reorders joins if the sizes of all tables are known. Every intermediate result is stored, so it
 // joins first whichever two inputs yield the fewest rows. A semi join with a small right side moves to the table
 // that it filters.
+//
+// A view of stored tables outlives its estimates. So all its new joins but the last are on a unique key, and
+// cannot have more rows than their inputs however the tables change.
 //
 //	Join INNER ON medium.n = small.n
 //	├ Join INNER ON large.k = medium.k
@@ -39,10 +41,14 @@ func joinBySize(r *rewriter, root plan.Node) plan.Node {
 	nodes := plan.Nodes(root)
 	movableJoins, _ := partition(nodes, func(n plan.Node) bool { return asMovableJoin(n, ast.InnerJoin) != nil })
 	// The order decides which joins can follow the watermark.
-	if r.TableBytes == nil || len(movableJoins) == 0 || plan.ReadsEventTime(root) {
+	if len(movableJoins) == 0 || plan.ReadsEventTime(root) {
 		return root
 	}
-	e := newEstimator(r, nodes, minReorderedBytes)
+	e := r.estimateFiles(nodes)
+	isStored := e == nil
+	if isStored && hasSafeJoinsToReorder(nodes) {
+		e = r.estimateStored(nodes)
+	}
 	if e == nil {
 		return root
 	}
@@ -51,7 +57,7 @@ func joinBySize(r *rewriter, root plan.Node) plan.Node {
 		if asMovableJoin(n, ast.InnerJoin) == nil {
 			return plan.MapInputs(n, visit)
 		}
-		tree := joinTree{estimator: e}
+		tree := joinTree{estimator: e, onlyByKeys: isStored}
 		written := tree.collect(n, visit)
 		if len(tree.tables) > maxReorderedTables {
 			return written
@@ -63,6 +69,23 @@ func joinBySize(r *rewriter, root plan.Node) plan.Node {
 		return reordered
 	})
 	return visit(plan.Transform(root, e.lowerSemiJoin))
+}
+
+// hasSafeJoinsToReorder reports whether a plan has several movable joins, and their conditions cannot even
+// overflow. Another order tests them for other rows, which could make a view incomplete.
+func hasSafeJoinsToReorder(nodes []plan.Node) bool {
+	count := 0
+	for _, n := range nodes {
+		join := cmp.Or(asMovableJoin(n, ast.InnerJoin), asMovableJoin(n, ast.SemiJoin))
+		if join == nil {
+			continue
+		}
+		if slices.ContainsFunc(join.On, mayFail) {
+			return false
+		}
+		count++
+	}
+	return count > 1
 }
 
 // asMovableJoin returns n if it is an ordinary join of a type, and otherwise nil. A condition that can fail may
@@ -101,6 +124,8 @@ type joinTree struct {
 	tables     []plan.Node
 	conditions []*plan.Expr
 	cost       float64
+	// onlyByKeys means that each new join but the last must be on a unique key of one side.
+	onlyByKeys bool
 }
 
 // collect adds the joins at n, and returns them in their order with inputs that visit has rewritten.
@@ -117,7 +142,7 @@ func (t *joinTree) collect(n plan.Node, visit func(plan.Node) plan.Node) plan.No
 }
 
 // joinSmallest returns the joins in greedy order, and the rows of all but the last. It returns nil if one
-// would have no key.
+// would have no equality, or would violate onlyByKeys.
 func (t *joinTree) joinSmallest() (_ plan.Node, cost float64) {
 	for len(t.tables) > 1 {
 		var best *plan.Join
@@ -128,7 +153,10 @@ func (t *joinTree) joinSmallest() (_ plan.Node, cost float64) {
 				}
 				join := t.join(left, right, ast.InnerJoin)
 				join.On, _ = partition(t.conditions, t.Columns(join).Covers)
-				if best == nil || t.rows(join) < t.rows(best) {
+				if best != nil && t.rows(join) >= t.rows(best) {
+					continue
+				}
+				if !t.onlyByKeys || len(t.tables) == 2 || t.isJoinedByKey(join, left) || t.isJoinedByKey(join, right) {
 					best = join
 				}
 			}

@@ -2,9 +2,9 @@
 
 // Package rules rewrites the plan of a query into one that package stream can run.
 //
-// The rules run in the fixed order of List. Only join_by_size estimates costs, because a new stream has no
-// statistics. Each rule has a file of its name, whose comment shows a plan before and after, and a file
-// of golden tests in testdata.
+// The rules run in the fixed order of List. Only join_by_size and aggregate_before_joins estimate costs,
+// because a new stream has no statistics. Each rule has a file of its name, whose comment shows a plan
+// before and after, and a file of golden tests in testdata.
 //
 // A rule preserves the rows of the result. It also preserves the identity of the columns that the nodes
 // above it read, so it never has to visit those nodes.
@@ -17,7 +17,7 @@ type Rule struct {
 	Name string
 	// Optional means that the rule only saves work or state. It never decides whether a view is updating.
 	Optional bool
-	// AddsAggregates marks an optional rule that computes window functions with an Aggregate.
+	// AddsAggregates marks an optional rule that adds an Aggregate to the plan.
 	AddsAggregates bool
 
 	// viewsOnly means that a query which runs once skips the rule.
@@ -63,6 +63,7 @@ var List = []Rule{
 	{Name: "partition_comparisons", rewrite: eachNode(joinByPartitionComparison), Optional: true, viewsOnly: true},
 	{Name: "share_subplans", rewrite: shareSubplans, Optional: true},
 	{Name: "prune_columns", rewrite: pruneColumns},
+	{Name: "aggregate_before_joins", rewrite: aggregateBeforeJoins, Optional: true, AddsAggregates: true, viewsOnly: true},
 	{Name: "single_row_joins", rewrite: filterBySingleRows, Optional: true},
 	{Name: "text_comparisons", rewrite: eachNode(compareTextPrefixes), Optional: true, viewsOnly: true},
 }

@@ -28,10 +28,18 @@ CREATE TABLE stock (id BIGINT PRIMARY KEY, price BIGINT) FROM STDIN DECODE JSON;
 CREATE TABLE events (k BIGINT, ts TIMESTAMP, WATERMARK FOR ts AS ts) FROM STDIN DECODE JSON;
 CREATE TABLE visits (page BIGINT, seen TIMESTAMP AS now()) FROM STDIN DECODE JSON;
 CREATE TABLE salaries (amount BIGINT SENSITIVE) FROM STDIN DECODE JSON;
+CREATE TABLE sales (
+  sale BIGINT PRIMARY KEY, at_shop INTEGER, item BIGINT, paid BIGINT, cost DECIMAL(9,2), wide DECIMAL(38,0), ratio DOUBLE
+) FROM STDIN DECODE JSON;
+CREATE TABLE shops (shop BIGINT PRIMARY KEY, in_city BIGINT, brand TEXT) FROM STDIN DECODE JSON;
+CREATE TABLE cities (city INTEGER PRIMARY KEY, zone BIGINT) FROM STDIN DECODE JSON;
+CREATE TABLE items (sku BIGINT PRIMARY KEY, weight DOUBLE) FROM STDIN DECODE JSON;
 CREATE VIEW recent AS SELECT page, seen AS read_at FROM visits;
 `
 
 var tableBytes = map[ident.Name]int64{"a": 1 << 30, "b": 1 << 20, "c": 1 << 10, "events": 1 << 30}
+
+var storedRows = map[ident.Name]int64{"sales": 1_000_000, "items": 500_000, "shops": 1000, "cities": 50}
 
 // Each rule has a file of queries, with their plans before and after it. Use -rewrite to update them.
 func TestRules(t *testing.T) {
@@ -69,7 +77,8 @@ func firstChange(t *testing.T, name, query string) (change string, errs fault.Di
 		definitions = definitions.With(s.Stmt.(ast.Definition))
 	}
 	ctx := plan.NewContext(fault.Span{})
-	if name == "join_by_size" {
+	if name == "join_by_size" || name == "aggregate_before_joins" {
+		ctx.StoredRows = func(table ident.Name) int64 { return storedRows[table] }
 		ctx.TableBytes = func(table ident.Name) int64 { return tableBytes[table] }
 	}
 	q := bind.New(ctx, sqlapi.Environment{Catalog: definitions}).View(statements[last].Stmt.(*ast.CreateView), nil).Query

@@ -50,8 +50,8 @@ type Environment struct {
 	DistinctValues func(table ident.Name, column string) int64
 	// Paced means that the domain is paced, so the rows of tables wait for its clock.
 	Paced bool
-	// Statistics, if not nil, caches what the compiler finds out about files. With the same entries, a view gets
-	// the same plan although its files have changed.
+	// Statistics, if not nil, caches what the compiler finds out about files and stored rows. With the same
+	// entries, a view gets the same plan although those have changed.
 	Statistics map[string]int64
 	// Sorted means that the caller sorts the final rows by Plan.Order, so that ORDER BY needs no LIMIT.
 	Sorted bool

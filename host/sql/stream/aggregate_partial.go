@@ -5,8 +5,8 @@ package stream
 import (
 	"slices"
 
-	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/sql/plan"
+	"github.com/nervix-go/nervix/host/sql/scalar"
 )
 
 // An aggregation whose only keys are window bounds would send every row of a parallel table to one subtask.
@@ -21,7 +21,7 @@ func (g *generator) splits(s *stream, w *groupedWindow, a *aggregation) bool {
 		return false
 	}
 	isBound := func(key *plan.Expr) bool { return w != nil && w.Kind != plan.Session && w.isBound(key) }
-	isWhole := func(c *plan.Call) bool { return !merges(c) }
+	isWhole := func(c *plan.Call) bool { return !scalar.Merges(c) }
 	return all(valuesOf(a.keys), isBound) && !slices.ContainsFunc(a.calls, isWhole) && g.env.PreAggregates(s.table)
 }
 
@@ -34,7 +34,7 @@ func (g *generator) hasFewGroups(s *stream, keys []*plan.Expr, calls []*plan.Cal
 	if len(keys) == 0 || s.table == nil || s.table.Parallelism.Count() > 1 || g.env.DistinctValues == nil {
 		return false
 	}
-	if slices.ContainsFunc(calls, func(c *plan.Call) bool { return !merges(c) }) {
+	if slices.ContainsFunc(calls, func(c *plan.Call) bool { return !scalar.Merges(c) }) {
 		return false
 	}
 	groups := int64(1)
@@ -55,9 +55,9 @@ func (g *generator) hasFewGroups(s *stream, keys []*plan.Expr, calls []*plan.Cal
 func (g *generator) twoStages(s *stream, w *groupedWindow, a *aggregation) *stream {
 	g.result.PreAggregated = append(g.result.PreAggregated, s.table.DefName())
 	g.describe("pre-aggregates in each subtask of " + string(s.table.DefName()))
-	stages := g.splitCalls(a.calls)
-	first := &aggregation{keys: a.keys, calls: stages.partials, local: g.localBranch(s.table), steps: a.steps}
-	second := &aggregation{calls: stages.totals}
+	stages := g.scalar.SplitCalls(a.calls)
+	first := &aggregation{keys: a.keys, calls: stages.Partials, local: g.localBranch(s.table), steps: a.steps}
+	second := &aggregation{calls: stages.Totals}
 	for _, key := range a.keys {
 		second.keys = append(second.keys, plan.Definition{Column: key.Column, Value: plan.Read(key.Column)})
 	}
@@ -71,73 +71,14 @@ func (g *generator) twoStages(s *stream, w *groupedWindow, a *aggregation) *stre
 	return g.mergeStage(s, second, stages)
 }
 
-// merges reports whether the result of a call follows from results for parts of its rows.
-func merges(c *plan.Call) bool {
-	switch c.Function {
-	case "count", "sum", "min", "max", "bool_and", "bool_or", "bit_and", "bit_or", "bit_xor":
-		return !c.Distinct && len(c.Parameters) == 0
-	case "avg":
-		return !c.Distinct && c.Result.Type.Scalar == types.F64
-	}
-	return false
-}
-
-// stagedCalls computes calls in two stages: partials aggregate the rows, and totals their results.
-type stagedCalls struct {
-	partials, totals []*plan.Call
-	// results defines the results of the original calls by those of totals.
-	results []plan.Definition
-}
-
-// splitCalls divides calls for which merges holds.
-func (g *generator) splitCalls(calls []*plan.Call) (stages stagedCalls) {
-	// merged applies a function in the first stage, and returns its merged result in the second.
-	merged := func(original *plan.Call, function string, t plan.Type, args ...*plan.Expr) *plan.Expr {
-		t.Optional, t.Sensitive = true, original.Result.Type.Sensitive
-		partial := &plan.Call{
-			Function: function, Args: args, Filter: original.Filter, Result: g.NewColumn(function, t), SQL: original.SQL,
-		}
-		total := &plan.Call{
-			Function: function, Args: []*plan.Expr{plan.Read(partial.Result)}, Result: g.NewColumn(function, t),
-			SQL: original.SQL,
-		}
-		if function == "count" {
-			total.Function = "sum"
-		}
-		stages.partials = append(stages.partials, partial)
-		stages.totals = append(stages.totals, total)
-		return plan.Read(total.Result)
-	}
-	integer, double := plan.TypeOf(types.I64), plan.TypeOf(types.F64)
-	for _, c := range calls {
-		var result *plan.Expr
-		switch {
-		case c.Function == "sum" && c.Result.Type.Scalar.Integer():
-			// A partial sum that overflowed would be dropped, and the total would be that of the others.
-			wide := plan.Type{Type: types.DecimalOf(38, 0)}
-			result = g.scalar.Cast(merged(c, "sum", wide, g.scalar.Cast(c.Args[0], wide)), c.Result.Type)
-		case c.Function == "count":
-			result = plan.Coalesce(merged(c, "count", integer, c.Args...), plan.Integer(0))
-		case c.Function == "avg":
-			x := g.scalar.Cast(c.Args[0], double)
-			sum, count := merged(c, "sum", double, x), merged(c, "count", integer, x)
-			result = g.scalar.Operator("/", sum, count)
-		default:
-			result = merged(c, c.Function, c.Result.Type, c.Args...)
-		}
-		stages.results = append(stages.results, plan.Definition{Column: c.Result, Value: result})
-	}
-	return stages
-}
-
-// mergeStage generates the second stage, whose calls are stages.totals.
-func (g *generator) mergeStage(s *stream, second *aggregation, stages stagedCalls) *stream {
-	needed := plan.Reads(valuesOf(stages.results)...)
+// mergeStage generates the second stage, whose calls are stages.Totals.
+func (g *generator) mergeStage(s *stream, second *aggregation, stages scalar.StagedCalls) *stream {
+	needed := plan.Reads(valuesOf(stages.Results)...)
 	for _, key := range second.keys {
 		needed = needed.With(key.Column)
 	}
 	s = g.aggregator(s, second, needed)
-	for _, result := range stages.results {
+	for _, result := range stages.Results {
 		g.define(s, result.Column, result.Value)
 	}
 	return s

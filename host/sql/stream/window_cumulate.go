@@ -10,6 +10,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/sql/plan"
+	"github.com/nervix-go/nervix/host/sql/scalar"
 )
 
 // MaxCumulateSteps is the greatest size / step of a CUMULATE whose steps are aggregated first.
@@ -86,7 +87,7 @@ func (g *generator) aggregatesSteps(w *groupedWindow, a *aggregation) bool {
 	input, bounds := g.Columns(w.Input), plan.SetOf(w.Start, w.End)
 	ofBounds := func(e *plan.Expr) bool { return bounds.Covers(e) && !e.IsVolatile() }
 	for _, c := range a.calls {
-		if !merges(c) || !all(c.Exprs(), input.Covers) {
+		if !scalar.Merges(c) || !all(c.Exprs(), input.Covers) {
 			return false
 		}
 	}
@@ -97,15 +98,15 @@ func (g *generator) aggregatesSteps(w *groupedWindow, a *aggregation) bool {
 // cumulateSteps aggregates each step as a tumbling window, and copies those partial results instead of the rows.
 func (g *generator) cumulateSteps(w *groupedWindow, a *aggregation) *stream {
 	g.describe("aggregates each step first")
-	stages := g.splitCalls(a.calls)
+	stages := g.scalar.SplitCalls(a.calls)
 	tumble := &plan.TimeWindow{
 		Place: w.Place, Input: w.Input, Kind: plan.Tumble, Time: w.Time, Step: w.Step, Size: w.Step,
 		Offset: w.Offset % w.Step, Start: g.NewColumn("step_start", w.Time.Type),
 	}
 	_, tumble.LastEnd = g.fullWindow(w.TimeWindow)
 	step := g.Define("step_start", plan.Read(tumble.Start))
-	first := &plan.Aggregate{Place: w.Place, Input: tumble, Keys: []plan.Definition{step}, Calls: stages.partials}
-	second := &aggregation{keys: slices.Clone(a.keys), calls: stages.totals}
+	first := &plan.Aggregate{Place: w.Place, Input: tumble, Keys: []plan.Definition{step}, Calls: stages.Partials}
+	second := &aggregation{keys: slices.Clone(a.keys), calls: stages.Totals}
 	for i, key := range a.keys {
 		if g.Columns(w.Input).Covers(key.Value) {
 			partial := g.Define(key.Column.Name, key.Value)
