@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # libnervix, the C library (docs/reference/clients/c-api.md). The Go toolchain compiles and links it; this file drives that and installs the result.
-cmake_minimum_required(VERSION 3.15)
+cmake_minimum_required(VERSION 4.4)
 
 file(STRINGS include/nervix/nervix.h version REGEX "^#define NX_VERSION ")
 string(REGEX MATCH "[0-9]+\\.[0-9]+\\.[0-9]+" version "${version}")
@@ -16,7 +16,7 @@ if(NOT CMAKE_SYSTEM_NAME STREQUAL "Linux")
 endif()
 find_program(NERVIX_GO go PATHS /usr/local/go/bin DOC "The go command")
 if(NOT NERVIX_GO)
-  message(FATAL_ERROR "Building libnervix needs Go 1.26. Put go on PATH, set -DNERVIX_GO=/path/to/go, or use an archive of `make dist`.")
+  message(FATAL_ERROR "Building libnervix needs Go 1.27. Put go on PATH, set -DNERVIX_GO=/path/to/go, or use an archive of `make dist`.")
 endif()
 
 set(soname libnervix.so.${PROJECT_VERSION_MAJOR})

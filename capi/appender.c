@@ -73,7 +73,7 @@ static nx_status settle(nx_appender *a, nx_status status, nx_error *e, nx_error 
 /* Like TRY, for a step that passes &e. */
 #define STEP(step)                                           \
   do {                                                       \
-    nx_error *e = NULL;                                      \
+    nx_error *e = nullptr;                                   \
     const nx_status status_ = (step);                        \
     if (status_ != NX_OK) return settle(a, status_, e, err); \
   } while (0)
@@ -177,9 +177,9 @@ static nx_status flush(nx_appender *a, nx_error **err) {
                                    .buffers = b->buffers,
                                    .children = &a->arrays[l->fields[i].child]};
   }
-  const void *no_validity = NULL;
+  const void *no_validity = nullptr;
   struct ArrowArray rows = {.length = a->rows, .n_buffers = 1, .n_children = l->columns, .buffers = &no_validity, .children = a->arrays};
-  TRY(with_object(goAppend(a->base.number, NULL, &rows, err), NULL, err));
+  TRY(with_object(goAppend(a->base.number, nullptr, &rows, err), nullptr, err));
 
   for (int32_t i = 0; i < l->count; i++) {
     builder *b = &a->builders[i];
@@ -390,7 +390,7 @@ nx_status nx_append_arrow(nx_appender *a, const struct ArrowSchema *schema, cons
   if (!schema->release || !rows->release) STEP(error_argument(__func__, "schema or rows", "is released", &e));
   STEP(check_between_rows(a, &e));
   STEP(flush(a, &e));
-  STEP(with_object(goAppend(a->base.number, (struct ArrowSchema *)schema, (struct ArrowArray *)rows, &e), NULL, &e));
+  STEP(with_object(goAppend(a->base.number, (struct ArrowSchema *)schema, (struct ArrowArray *)rows, &e), nullptr, &e));
   a->earlier_rows += rows->length;
   return NX_OK;
 }
@@ -398,12 +398,12 @@ nx_status nx_append_arrow(nx_appender *a, const struct ArrowSchema *schema, cons
 /* ---- the appender ---- */
 
 nx_status nx_appender_open(nx_session *s, const char *domain, const char *table, int64_t timeout_ns, nx_appender **out, nx_error **err) {
-  if (out) *out = NULL;
+  if (out) *out = nullptr;
   ENTER(s, KIND_SESSION, "the session");
   NEED(table);
   NEED(out);
   BEGIN(call);
-  void *opened = NULL;
+  void *opened = nullptr;
   TRY(stream_open(s, call, KIND_APPENDER, sizeof **out, (stream_source){.domain = domain, .text = table}, &opened, err));
 
   nx_appender *a = opened;
@@ -421,7 +421,7 @@ nx_status nx_appender_open(nx_session *s, const char *domain, const char *table,
 }
 
 nx_status nx_appender_schema(const nx_appender *a, struct ArrowSchema *out, nx_error **err) {
-  if (out) out->release = NULL;
+  if (out) out->release = nullptr;
   ENTER(a, KIND_APPENDER, "the appender");
   NEED(out);
   return layout_export(a->base.layout, out, err);

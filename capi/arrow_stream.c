@@ -27,16 +27,16 @@ static int error_number(nx_status status) {
 
 static int get_schema(struct ArrowArrayStream *self, struct ArrowSchema *out) {
   exported_query *x = self->private_data;
-  return error_number(nx_query_schema(x->query, out, NULL));
+  return error_number(nx_query_schema(x->query, out, nullptr));
 }
 
 static int get_next(struct ArrowArrayStream *self, struct ArrowArray *out) {
   exported_query *x = self->private_data;
-  out->release = NULL; /* with a result of 0, this marks the end */
+  out->release = nullptr; /* with a result of 0, this marks the end */
   if (x->status < 0) return error_number(x->status);
   nx_batch *rows;
   x->status = nx_query_next(x->query, x->timeout_ns, &rows, &x->error);
-  if (x->status == NX_OK) x->status = nx_batch_export(rows, out, NULL, &x->error);
+  if (x->status == NX_OK) x->status = nx_batch_export(rows, out, nullptr, &x->error);
   nx_batch_release(rows);
   return error_number(x->status);
 }
@@ -45,7 +45,7 @@ static const char *get_last_error(struct ArrowArrayStream *self) {
   const exported_query *x = self->private_data;
   if (x->status == NX_TIMEOUT) return "no rows arrived within the timeout";
   if (x->status == NX_INTERRUPTED) return "the session was interrupted";
-  return x->error ? nx_error_report(x->error) : NULL;
+  return x->error ? nx_error_report(x->error) : nullptr;
 }
 
 static void release_stream(struct ArrowArrayStream *self) {
@@ -53,11 +53,11 @@ static void release_stream(struct ArrowArrayStream *self) {
   nx_query_release(x->query);
   nx_error_release(x->error);
   free(x);
-  self->release = NULL;
+  self->release = nullptr;
 }
 
 nx_status nx_query_export(nx_query *q, int64_t timeout_ns, struct ArrowArrayStream *out, nx_error **err) {
-  if (out) out->release = NULL;
+  if (out) out->release = nullptr;
   ENTER(q, KIND_QUERY, "the query");
   NEED(out);
   TRY(check_timeout(__func__, timeout_ns, err));

@@ -7,14 +7,14 @@
 
 #include <stdlib.h>
 
-const int64_t rows_nothing[8] __attribute__((aligned(64)));
+alignas(64) const int64_t rows_nothing[8];
 
 /* Rows are allocated on a thread of Go, read by the host, and freed by either. */
 static char handover;
 
 void *rows_allocate(size_t size) {
   void *p;
-  if (posix_memalign(&p, 64, size)) return NULL;
+  if (posix_memalign(&p, 64, size)) return nullptr;
   sanitizer_release(&handover);
   return p;
 }
@@ -43,7 +43,7 @@ void bundle_release(bundle *u) {
 nx_batch *batch_new(bundle *u, int64_t run_index) {
   /* With many keys this runs for every row. object_new uses calloc, which bypasses glibc's per-thread cache. */
   nx_batch *b = malloc(sizeof *b);
-  if (!b) return NULL;
+  if (!b) return nullptr;
   const run *r = &u->runs[run_index];
   const int64_t first = run_index ? r[-1].end : 0;
   *b = (nx_batch){.head = {.kind = KIND_BATCH, .references = 1, .size = sizeof *b},
@@ -52,7 +52,7 @@ nx_batch *batch_new(bundle *u, int64_t run_index) {
                   .first = first,
                   .rows = r->end - first,
                   .lost = run_index ? 0 : u->lost,
-                  .key = r->key ? u->head.texts + r->key : NULL};
+                  .key = r->key ? u->head.texts + r->key : nullptr};
   return b;
 }
 
@@ -67,14 +67,14 @@ void nx_batch_release(nx_batch *b) {
 int64_t nx_batch_rows(const nx_batch *b) { return object_is(b, KIND_BATCH) ? b->rows : 0; }
 int64_t nx_batch_lost(const nx_batch *b) { return object_is(b, KIND_BATCH) ? b->lost : 0; }
 const char *nx_batch_relay(const nx_batch *b) { return object_is(b, KIND_BATCH) ? b->bundle->relay : ""; }
-const char *nx_batch_key(const nx_batch *b) { return object_is(b, KIND_BATCH) ? b->key : NULL; }
+const char *nx_batch_key(const nx_batch *b) { return object_is(b, KIND_BATCH) ? b->key : nullptr; }
 
 const char *nx_batch_json(const nx_batch *b, int64_t row) {
   if (!object_is(b, KIND_BATCH) || b->first_field || row < 0 || row >= b->rows) return "";
   bundle *u = b->bundle;
   uint64_t *json = __atomic_load_n(&u->json, __ATOMIC_ACQUIRE);
   if (!json) {
-    if (enter(NULL) != NX_OK) return "";
+    if (enter(nullptr) != NX_OK) return "";
     uint64_t *made = goRowsJSON(u->number);
     defined_bytes(&made, sizeof made);
     if (!made) return "";
@@ -110,7 +110,7 @@ static void release_array(struct ArrowArray *a) {
   array_export *x = a->private_data;
   for (int64_t i = 0; i < a->n_children; i++)
     if (a->children[i]->release) a->children[i]->release(a->children[i]);
-  a->release = NULL;
+  a->release = nullptr;
   if (!object_drop(x, KIND_EXPORT)) return;
   bundle_release(x->bundle);
   free(x);
@@ -120,7 +120,7 @@ static void release_schema(struct ArrowSchema *s) {
   schema_export *x = s->private_data;
   for (int64_t i = 0; i < s->n_children; i++)
     if (s->children[i]->release) s->children[i]->release(s->children[i]);
-  s->release = NULL;
+  s->release = nullptr;
   if (!object_drop(x, KIND_EXPORT)) return;
   release(x->layout, KIND_LAYOUT);
   free(x);
@@ -154,17 +154,17 @@ static nx_status export_array(const nx_batch *b, struct ArrowArray *out, nx_erro
     a->n_buffers = field_buffers(f);
     a->buffers = v->buffers;
     a->n_children = f->children;
-    a->children = f->child ? &pointers[f->child] : NULL;
+    a->children = f->child ? &pointers[f->child] : nullptr;
     a->release = release_array;
     a->private_data = x;
   }
-  *out = (struct ArrowArray){b->rows, 0, 0, 1, l->columns, &x->no_validity, pointers, NULL, release_array, x};
+  *out = (struct ArrowArray){b->rows, 0, 0, 1, l->columns, &x->no_validity, pointers, nullptr, release_array, x};
   return NX_OK;
 }
 
 nx_status layout_export(layout *l, struct ArrowSchema *out, nx_error **err) {
   /* Arrow's encoding of metadata: the number of pairs, then each key and value after its length. */
-  static const struct __attribute__((packed)) {
+  static const struct [[gnu::packed]] {
     int32_t pairs, key_size;
     char key[15];
     int32_t value_size;
@@ -180,20 +180,20 @@ nx_status layout_export(layout *l, struct ArrowSchema *out, nx_error **err) {
     struct ArrowSchema *s = pointers[i] = &x->nodes[i];
     s->format = f->format;
     s->name = f->name;
-    s->metadata = f->withheld ? (const char *)&withheld : NULL;
+    s->metadata = f->withheld ? (const char *)&withheld : nullptr;
     s->flags = f->nullable ? ARROW_FLAG_NULLABLE : 0;
     s->n_children = f->children;
-    s->children = f->child ? &pointers[f->child] : NULL;
+    s->children = f->child ? &pointers[f->child] : nullptr;
     s->release = release_schema;
     s->private_data = x;
   }
-  *out = (struct ArrowSchema){"+s", "", NULL, 0, l->columns, pointers, NULL, release_schema, x};
+  *out = (struct ArrowSchema){"+s", "", nullptr, 0, l->columns, pointers, nullptr, release_schema, x};
   return NX_OK;
 }
 
 nx_status nx_batch_export(const nx_batch *b, struct ArrowArray *array, struct ArrowSchema *schema, nx_error **err) {
-  if (array) array->release = NULL;
-  if (schema) schema->release = NULL;
+  if (array) array->release = nullptr;
+  if (schema) schema->release = nullptr;
   ENTER(b, KIND_BATCH, "the batch");
   if (b->first_field) return error_argument(__func__, "the batch", "has the parts of a nested value", err);
   if (array) TRY(export_array(b, array, err));

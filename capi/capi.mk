@@ -4,7 +4,7 @@ CAPI_VERSION = $(shell sed -n 's/^.define NX_VERSION "\(.*\)"/\1/p' include/nerv
 CAPI_DIST    = libnervix-$(CAPI_VERSION)-linux-$(shell $(GO) env GOARCH)
 CAPI_SOURCES = $(wildcard capi/*.c capi/python/*.c capi/objects.h capi/rows.h capi/decimal.h capi/guards.h capi/memcheck.h capi/ctest/*.[ch] capi/ctest/*.cpp examples/capi/*.c examples/capi/*.cpp bench/capi/*.c bench/capi/*.cpp)
 CAPI_WARN    = -fsyntax-only -Wall -Wextra -Wshadow -Werror -Iinclude -isystem $(BIN)/_capi-lint
-CAPI_ANALYZE = clang --analyze --analyzer-output text -Xclang -analyzer-werror -Iinclude -Icapi -I$(BIN)/_capi-lint
+CAPI_ANALYZE = clang-22 -std=gnu23 --analyze --analyzer-output text -Xclang -analyzer-werror -Iinclude -Icapi -I$(BIN)/_capi-lint
 CAPI_TEST    = cd test/clients/capi && NERVIX_PREFIX="$(abspath $(BIN))/capi" NERVIX_PROGRAMS="$(abspath $(BIN))" \
                NERVIX_ARCHIVE="$(CURDIR)/dist/$(CAPI_DIST).tar.gz" "$(abspath $(BIN))/capi.test"
 
@@ -38,13 +38,16 @@ bench-load: build capi
 	bench/capi/load.sh $(BIN)
 
 # Layout, the warnings of both compilers, and clang's static analyser over what is shipped. misuse.c is whole only inside its test.
+# The C++ tests must also compile as C++17, because they instantiate the templates of the public headers.
 # The underscore keeps what cgo generates out of ./... The analyser needs a limit for the many paths through appender.c.
 capi-lint:
-	clang-format --dry-run -Werror $(CAPI_SOURCES) include/nervix/*.hpp
+	clang-format-22 --dry-run -Werror $(CAPI_SOURCES) include/nervix/*.hpp
 	@mkdir -p $(BIN)/_capi-lint
 	cd capi && $(GO) tool cgo -objdir "$(abspath $(BIN))/_capi-lint" exports.go exports_rows.go exports_typed.go
-	for cc in gcc clang; do \
-	  $$cc $(CAPI_WARN) -Icapi $(filter-out %/misuse.c,$(filter %.c,$(CAPI_SOURCES))) && $$cc $(CAPI_WARN) -std=c++17 $(filter %.cpp,$(CAPI_SOURCES)) || exit 1; \
+	for cc in gcc clang-22; do \
+	  $$cc $(CAPI_WARN) -std=gnu23 -Icapi $(filter-out %/misuse.c,$(filter %.c,$(CAPI_SOURCES))) && \
+	  $$cc $(CAPI_WARN) -std=c++23 $(filter %.cpp,$(CAPI_SOURCES)) || exit 1; \
 	done
+	gcc $(CAPI_WARN) -std=c++17 capi/ctest/*.cpp
 	$(CAPI_ANALYZE) $(filter-out capi/appender.c,$(wildcard capi/*.c)) examples/capi/*.c
 	$(CAPI_ANALYZE) -Xclang -analyzer-config -Xclang max-nodes=10000 capi/appender.c

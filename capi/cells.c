@@ -4,12 +4,13 @@
 #include "guards.h"
 #include "rows.h"
 
+#include <stdckdint.h>
 #include <string.h>
 
 /* ---- columns ---- */
 
 static const field *column_of(const nx_batch *b, int32_t column) {
-  if (!object_is(b, KIND_BATCH) || column < 0 || column >= b->columns) return NULL;
+  if (!object_is(b, KIND_BATCH) || column < 0 || column >= b->columns) return nullptr;
   return &b->bundle->layout->fields[b->first_field + column];
 }
 
@@ -17,7 +18,7 @@ int32_t nx_batch_columns(const nx_batch *b) { return object_is(b, KIND_BATCH) ? 
 
 const char *nx_batch_column_name(const nx_batch *b, int32_t column) {
   const field *f = column_of(b, column);
-  return f ? f->name : NULL;
+  return f ? f->name : nullptr;
 }
 
 nx_type nx_batch_column_type(const nx_batch *b, int32_t column) {
@@ -121,7 +122,7 @@ double nx_batch_float(const nx_batch *b, int32_t column, int64_t row) {
 const char *nx_batch_bytes(const nx_batch *b, int32_t column, int64_t row, size_t *size) {
   const cell c = find(b, column, row);
   if (size) *size = 0;
-  return type_of(c) == NX_TYPE_TEXT || type_of(c) == NX_TYPE_BYTES ? bytes_of(c, size) : NULL;
+  return type_of(c) == NX_TYPE_TEXT || type_of(c) == NX_TYPE_BYTES ? bytes_of(c, size) : nullptr;
 }
 
 /* ---- accessors with a status ---- */
@@ -193,14 +194,14 @@ nx_status nx_batch_get_decimal(const nx_batch *b, int32_t column, int64_t row, n
 }
 
 nx_status nx_batch_get_text(const nx_batch *b, int32_t column, int64_t row, const char **out, size_t *size, nx_error **err) {
-  if (out) *out = NULL;
+  if (out) *out = nullptr;
   GET(TYPE(TEXT));
   *out = bytes_of(c, size);
   return NX_OK;
 }
 
 nx_status nx_batch_get_bytes(const nx_batch *b, int32_t column, int64_t row, const void **out, size_t *size, nx_error **err) {
-  if (out) *out = NULL;
+  if (out) *out = nullptr;
   GET(TYPE(BYTES) | TYPE(TEXT));
   *out = bytes_of(c, size);
   return NX_OK;
@@ -220,7 +221,7 @@ nx_status nx_batch_get_timestamp(const nx_batch *b, int32_t column, int64_t row,
   GET(TYPE(DATE) | TYPE(TIMESTAMP));
   int64_t ns;
   if (c.field->type == NX_TYPE_TIMESTAMP) ns = VALUE(int64_t);
-  else if (__builtin_mul_overflow(VALUE(int32_t), DAY_NS, &ns)) return out_of_range(__func__, c, err);
+  else if (ckd_mul(&ns, VALUE(int32_t), DAY_NS)) return out_of_range(__func__, c, err);
   *out = ns;
   return NX_OK;
 }
@@ -228,7 +229,7 @@ nx_status nx_batch_get_timestamp(const nx_batch *b, int32_t column, int64_t row,
 nx_status nx_batch_get_time(const nx_batch *b, int32_t column, int64_t row, int64_t *out, nx_error **err) {
   GET(TYPE(TIME));
   int64_t ns;
-  if (__builtin_mul_overflow(VALUE(int64_t), 1000, &ns)) return out_of_range(__func__, c, err);
+  if (ckd_mul(&ns, VALUE(int64_t), 1000)) return out_of_range(__func__, c, err);
   *out = ns;
   return NX_OK;
 }
@@ -240,12 +241,12 @@ nx_status nx_batch_get_interval(const nx_batch *b, int32_t column, int64_t row, 
 }
 
 nx_status nx_batch_get_nested(const nx_batch *b, int32_t column, int64_t row, nx_batch **out, nx_error **err) {
-  if (out) *out = NULL;
+  if (out) *out = nullptr;
   GET(TYPE(LIST) | TYPE(STRUCT) | TYPE(MAP));
   nx_batch *parts = batch_new(b->bundle, 0);
   if (!parts) return error_constant(NX_ERR_MEMORY, err);
   parts->lost = 0;
-  parts->key = NULL;
+  parts->key = nullptr;
 
   /* The new batch is a window on the child vectors. A struct has one row in them, and a list as many as it has elements. */
   const field *parent = c.field;

@@ -47,7 +47,7 @@ double decimal_double(int128 units, int scale) {
     const uint64_t half = 10000000000000000000u;
     char text[64];
     snprintf(text, sizeof text, "%" PRIu64 "%019" PRIu64 "e%d", (uint64_t)(size / half), (uint64_t)(size % half), -scale);
-    magnitude = strtod(text, NULL);
+    magnitude = strtod(text, nullptr);
   }
   return units < 0 ? -magnitude : magnitude;
 }

@@ -6,11 +6,15 @@
 #include <stdio.h>
 
 #define REPORT(code, message, hint) "error[" code "]: " message "\n  hint: " hint "\n"
-#define CONSTANT(status, code, message, hint)                                                                \
-  {                                                                                                          \
-    {.kind = KIND_ERROR}, status, status == NX_ERR_MEMORY, code, message, REPORT(code, message, hint), NULL, \
-        status == NX_ERR_MEMORY ? "53200" : "XX000"                                                          \
-  }
+#define CONSTANT(status, code, message, hint) \
+  {{.kind = KIND_ERROR},                      \
+   status,                                    \
+   status == NX_ERR_MEMORY,                   \
+   code,                                      \
+   message,                                   \
+   REPORT(code, message, hint),               \
+   nullptr,                                   \
+   status == NX_ERR_MEMORY ? "53200" : "XX000"}
 
 static nx_error forked =
     CONSTANT(NX_ERR_FORKED, "library.forked", "this process was forked after nx_session_open, and cannot use libnervix",

@@ -22,7 +22,7 @@
 #define BEGIN(call) BEGIN_ON(s, call)
 
 static inline nx_status enter(nx_error **err) {
-  if (err) *err = NULL;
+  if (err) *err = nullptr;
   const nx_status refusal = __atomic_load_n(&process_refusal, __ATOMIC_RELAXED);
   return refusal == NX_OK ? NX_OK : error_constant(refusal, err);
 }

@@ -7,7 +7,7 @@
 // pointer reaches C: sessions, streams and received rows are found by number.
 package main
 
-// #cgo CFLAGS: -Wall
+// #cgo CFLAGS: -std=gnu23 -Wall
 // #cgo LDFLAGS: -Wl,--wrap=x_cgo_sys_thread_create
 // #include "objects.h"
 import "C"

@@ -40,7 +40,7 @@ static inline nx_status with_object(nx_status status, const void *out, nx_error 
 
 /* The same for one that answers with numbers. */
 static inline nx_status with_numbers(nx_status status, const void *out, size_t size, nx_error **err) {
-  status = with_object(status, NULL, err);
+  status = with_object(status, nullptr, err);
   if (status == NX_OK) defined_bytes(out, size);
   return status;
 }

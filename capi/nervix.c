@@ -48,7 +48,7 @@ nx_status nx_error_status(const nx_error *e) { return object_is(e, KIND_ERROR) ?
 const char *nx_error_code(const nx_error *e) { return object_is(e, KIND_ERROR) ? e->code : ""; }
 const char *nx_error_message(const nx_error *e) { return object_is(e, KIND_ERROR) ? e->message : ""; }
 const char *nx_error_report(const nx_error *e) { return object_is(e, KIND_ERROR) ? e->report : ""; }
-const char *nx_error_reference(const nx_error *e) { return object_is(e, KIND_ERROR) ? e->reference : NULL; }
+const char *nx_error_reference(const nx_error *e) { return object_is(e, KIND_ERROR) ? e->reference : nullptr; }
 const char *nx_error_sqlstate(const nx_error *e) { return object_is(e, KIND_ERROR) ? e->sqlstate : ""; }
 int nx_error_retryable(const nx_error *e) { return object_is(e, KIND_ERROR) && e->retryable; }
 
@@ -59,7 +59,7 @@ void nx_error_release(nx_error *e) {
 /* ---- session ---- */
 
 nx_status nx_session_open(const char *const *settings, int64_t timeout_ns, nx_session **out, nx_error **err) {
-  if (out) *out = NULL;
+  if (out) *out = nullptr;
   TRY(enter(err));
   NEED(out);
   TRY(check_timeout(__func__, timeout_ns, err));
@@ -100,32 +100,32 @@ void nx_session_release(nx_session *s) {
 
 nx_status nx_session_execute(nx_session *s, const char *domain, const char *statement, const char *reference, int64_t timeout_ns,
                              nx_result **out, nx_error **err) {
-  if (out) *out = NULL;
+  if (out) *out = nullptr;
   ENTER(s, KIND_SESSION, "the session");
   NEED(statement);
   BEGIN(call);
-  return with_object(goExecute(call, domain, statement, reference, NULL, out, err), out, err);
+  return with_object(goExecute(call, domain, statement, reference, nullptr, out, err), out, err);
 }
 
 nx_status nx_session_execute_with(nx_session *s, const char *domain, const char *statement, const char *parameters, int64_t timeout_ns,
                                   nx_result **out, nx_error **err) {
-  if (out) *out = NULL;
+  if (out) *out = nullptr;
   ENTER(s, KIND_SESSION, "the session");
   NEED(statement);
   BEGIN(call);
-  return with_object(goExecute(call, domain, statement, NULL, parameters, out, err), out, err);
+  return with_object(goExecute(call, domain, statement, nullptr, parameters, out, err), out, err);
 }
 
 nx_status nx_session_take_notice(nx_session *s, nx_result **out, nx_error **err) {
-  if (out) *out = NULL;
+  if (out) *out = nullptr;
   ENTER(s, KIND_SESSION, "the session");
   NEED(out);
   return with_object(goTakeNotice(s->number, out, err), out, err);
 }
 
 const char *nx_result_text(const nx_result *r) { return object_is(r, KIND_RESULT) ? r->text : ""; }
-const char *nx_result_json(const nx_result *r) { return object_is(r, KIND_RESULT) ? r->json : NULL; }
-const char *nx_result_warnings(const nx_result *r) { return object_is(r, KIND_RESULT) ? r->warnings : NULL; }
+const char *nx_result_json(const nx_result *r) { return object_is(r, KIND_RESULT) ? r->json : nullptr; }
+const char *nx_result_warnings(const nx_result *r) { return object_is(r, KIND_RESULT) ? r->warnings : nullptr; }
 int nx_result_already_existed(const nx_result *r) { return object_is(r, KIND_RESULT) && r->already_existed; }
 int64_t nx_result_affected(const nx_result *r) { return object_is(r, KIND_RESULT) ? r->affected : 0; }
 void nx_result_release(nx_result *r) { release(r, KIND_RESULT); }
@@ -135,17 +135,17 @@ void nx_result_release(nx_result *r) { release(r, KIND_RESULT); }
 nx_status nx_session_attach_clock(nx_session *s, const char *domain, int64_t timeout_ns, nx_error **err) {
   ENTER(s, KIND_SESSION, "the session");
   BEGIN(call);
-  return with_object(goAttachClock(call, domain, err), NULL, err);
+  return with_object(goAttachClock(call, domain, err), nullptr, err);
 }
 
 nx_status nx_session_detach_clock(nx_session *s, const char *domain, int64_t timeout_ns, nx_error **err) {
   ENTER(s, KIND_SESSION, "the session");
   BEGIN(call);
-  return with_object(goDetachClock(call, domain, err), NULL, err);
+  return with_object(goDetachClock(call, domain, err), nullptr, err);
 }
 
 nx_status nx_session_next_clock_event(nx_session *s, int64_t timeout_ns, nx_clock_event **out, nx_error **err) {
-  if (out) *out = NULL;
+  if (out) *out = nullptr;
   ENTER(s, KIND_SESSION, "the session");
   NEED(out);
   BEGIN(call);
@@ -177,7 +177,7 @@ int nx_clock_event_mapping(const nx_clock_event *e, nx_clock_mapping *out) {
 int nx_clock_event_tick(const nx_clock_event *e, nx_clock_tick *out) { return object_is(e, KIND_EVENT) && view_tick(&e->view, out); }
 
 const char *nx_clock_event_refusal(const nx_clock_event *e, int64_t *retry_ns) {
-  if (!object_is(e, KIND_EVENT) || e->kind != NX_CLOCK_EVENT_REFUSED) return NULL;
+  if (!object_is(e, KIND_EVENT) || e->kind != NX_CLOCK_EVENT_REFUSED) return nullptr;
   if (retry_ns) *retry_ns = e->retry_ns;
   return e->refusal;
 }
@@ -187,7 +187,7 @@ nx_clock_event *nx_clock_event_retain(const nx_clock_event *e) { return object_r
 void nx_clock_event_release(nx_clock_event *e) { release(e, KIND_EVENT); }
 
 nx_status nx_session_domain_clock(nx_session *s, const char *domain, nx_domain_clock **out, nx_error **err) {
-  if (out) *out = NULL;
+  if (out) *out = nullptr;
   ENTER(s, KIND_SESSION, "the session");
   NEED(out);
   return with_object(goDomainClock(s->number, domain, out, err), out, err);
@@ -239,5 +239,5 @@ nx_status nx_session_wait_logical(nx_session *s, const char *domain, uint64_t ge
                                   nx_error **err) {
   ENTER(s, KIND_SESSION, "the session");
   BEGIN(call);
-  return with_object(goWaitLogical(call, domain, generation, target_logical_ns, err), NULL, err);
+  return with_object(goWaitLogical(call, domain, generation, target_logical_ns, err), nullptr, err);
 }

@@ -5,8 +5,8 @@
 #include <pthread.h>
 #include <stdlib.h>
 
-extern void __tsan_acquire(void *) __attribute__((weak));
-extern void __tsan_release(void *) __attribute__((weak));
+[[gnu::weak]] extern void __tsan_acquire(void *);
+[[gnu::weak]] extern void __tsan_release(void *);
 
 void sanitizer_release(void *p) {
   if (__tsan_release) __tsan_release(p);
@@ -23,10 +23,10 @@ static pthread_mutex_t retired_lock = PTHREAD_MUTEX_INITIALIZER;
 
 void *object_new(uint32_t kind, size_t size, size_t texts) {
   object *o = calloc(1, size);
-  if (!o) return NULL;
+  if (!o) return nullptr;
   if (texts && !(o->texts = malloc(texts))) {
     free(o);
-    return NULL;
+    return nullptr;
   }
   o->size = size;
   o->texts_size = texts;
@@ -37,7 +37,7 @@ void *object_new(uint32_t kind, size_t size, size_t texts) {
 
 void *object_retain(const void *p, uint32_t kind) {
   object *o = (object *)p;
-  if (!object_is(o, kind)) return NULL;
+  if (!object_is(o, kind)) return nullptr;
   __atomic_add_fetch(&o->references, 1, __ATOMIC_RELAXED);
   return o;
 }

@@ -139,6 +139,6 @@ typedef struct problem {
 } problem;
 extern const problem problem_type, problem_range, problem_null, problem_shape, problem_withheld;
 /* Like error_argument, with a message in the style of printf. */
-__attribute__((cold, format(printf, 3, 4))) nx_status error_new(const problem *kind, nx_error **err, const char *format, ...);
+[[gnu::cold, gnu::format(printf, 3, 4)]] nx_status error_new(const problem *kind, nx_error **err, const char *format, ...);
 
 #endif

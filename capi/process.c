@@ -21,25 +21,21 @@ typedef void *thread_function(void *);
 
 /* Atomic: the function that initializes the runtime, or NULL once it has started. */
 static thread_function *runtime_entry;
-static void *runtime_argument;
 static struct rlimit host_files;
 
 /* It is weak because cgo first links this package without the runtime. */
-extern void __real_x_cgo_sys_thread_create(thread_function *entry, void *argument) __attribute__((weak));
+[[gnu::weak]] extern void __real_x_cgo_sys_thread_create(thread_function *entry);
 
-void __wrap_x_cgo_sys_thread_create(thread_function *entry, void *argument) {
-  runtime_argument = argument;
-  __atomic_store_n(&runtime_entry, entry, __ATOMIC_SEQ_CST);
-}
+void __wrap_x_cgo_sys_thread_create(thread_function *entry) { __atomic_store_n(&runtime_entry, entry, __ATOMIC_SEQ_CST); }
 
 static void after_fork_in_child(void) {
   if (!__atomic_load_n(&runtime_entry, __ATOMIC_SEQ_CST)) __atomic_store_n(&process_refusal, NX_ERR_FORKED, __ATOMIC_RELAXED);
 }
 
-__attribute__((constructor)) static void watch_forks(void) { pthread_atfork(NULL, NULL, after_fork_in_child); }
+[[gnu::constructor]] static void watch_forks(void) { pthread_atfork(nullptr, nullptr, after_fork_in_child); }
 
 void process_start_runtime(void) {
-  thread_function *entry = __atomic_exchange_n(&runtime_entry, NULL, __ATOMIC_SEQ_CST);
+  thread_function *entry = __atomic_exchange_n(&runtime_entry, nullptr, __ATOMIC_SEQ_CST);
   if (!entry) return;
   getrlimit(RLIMIT_NOFILE, &host_files);
 
@@ -48,8 +44,8 @@ void process_start_runtime(void) {
   sigset_t all, host_mask;
   sigfillset(&all);
   pthread_sigmask(SIG_SETMASK, &all, &host_mask);
-  __real_x_cgo_sys_thread_create(entry, runtime_argument);
-  pthread_sigmask(SIG_SETMASK, &host_mask, NULL);
+  __real_x_cgo_sys_thread_create(entry);
+  pthread_sigmask(SIG_SETMASK, &host_mask, nullptr);
 }
 
 void process_runtime_ready(void) {

@@ -26,7 +26,7 @@ static nx_status prepare(nx_session *s, uint64_t transaction, const char *domain
 }
 
 nx_status nx_statement_prepare(nx_session *s, const char *domain, const char *statement, nx_statement **out, nx_error **err) {
-  if (out) *out = NULL;
+  if (out) *out = nullptr;
   ENTER(s, KIND_SESSION, "the session");
   NEED(statement);
   NEED(out);
@@ -34,18 +34,18 @@ nx_status nx_statement_prepare(nx_session *s, const char *domain, const char *st
 }
 
 nx_status nx_statement_execute(nx_statement *st, int64_t timeout_ns, nx_result **out, nx_error **err) {
-  if (out) *out = NULL;
+  if (out) *out = nullptr;
   ENTER(st, KIND_STATEMENT, "the statement");
   BEGIN_ON(st->session, call);
   return with_object(goRun(call, st->number, out, err), out, err);
 }
 
 nx_status nx_statement_query(nx_statement *st, int64_t timeout_ns, nx_query **out, nx_error **err) {
-  if (out) *out = NULL;
+  if (out) *out = nullptr;
   ENTER(st, KIND_STATEMENT, "the statement");
   NEED(out);
   BEGIN_ON(st->session, call);
-  void *opened = NULL;
+  void *opened = nullptr;
   TRY(stream_open(st->session, call, KIND_QUERY, sizeof **out, (stream_source){.statement = st->number}, &opened, err));
   *out = opened;
   return NX_OK;
@@ -61,7 +61,7 @@ void nx_statement_release(nx_statement *st) {
 /* ---- parameters ---- */
 
 static nx_status bind_value(nx_statement *st, int32_t number, bound_value value, nx_error **err) {
-  return with_object(goBind(st->number, number, value, err), NULL, err);
+  return with_object(goBind(st->number, number, value, err), nullptr, err);
 }
 
 /* The body of a function that binds the value with the given members. */
@@ -119,7 +119,7 @@ nx_status nx_bind_json(nx_statement *st, int32_t number, const char *text, size_
 
 nx_status nx_transaction_begin(nx_session *s, const char *domain, int32_t isolation, int64_t timeout_ns, nx_transaction **out,
                                nx_error **err) {
-  if (out) *out = NULL;
+  if (out) *out = nullptr;
   ENTER(s, KIND_SESSION, "the session");
   NEED(out);
   if (isolation != NX_REPEATABLE_READ && isolation != NX_READ_COMMITTED) return error_argument(__func__, "isolation", "is unknown", err);
@@ -137,17 +137,17 @@ nx_status nx_transaction_begin(nx_session *s, const char *domain, int32_t isolat
 }
 
 nx_status nx_transaction_prepare(nx_transaction *t, const char *statement, nx_statement **out, nx_error **err) {
-  if (out) *out = NULL;
+  if (out) *out = nullptr;
   ENTER(t, KIND_TRANSACTION, "the transaction");
   NEED(statement);
   NEED(out);
-  return prepare(t->session, t->number, NULL, statement, out, err);
+  return prepare(t->session, t->number, nullptr, statement, out, err);
 }
 
 nx_status nx_transaction_commit(nx_transaction *t, int64_t timeout_ns, nx_error **err) {
   ENTER(t, KIND_TRANSACTION, "the transaction");
   BEGIN_ON(t->session, call);
-  return with_object(goCommit(call, t->number, err), NULL, err);
+  return with_object(goCommit(call, t->number, err), nullptr, err);
 }
 
 void nx_transaction_release(nx_transaction *t) {

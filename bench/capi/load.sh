@@ -53,8 +53,8 @@ measure() {
   done
 }
 
-c++ -std=c++17 -O2 -o libnervix "$source" -I"$bin/capi/include" -L"$bin/capi/lib" -lnervix -Wl,-rpath,"$bin/capi/lib"
-c++ -std=c++17 -O2 -o libpqxx "$source" -DWITH_PQXX -lpqxx -lpq
+c++ -std=c++23 -O2 -o libnervix "$source" -I"$bin/capi/include" -L"$bin/capi/lib" -lnervix -Wl,-rpath,"$bin/capi/lib"
+c++ -std=c++23 -O2 -o libpqxx "$source" -DWITH_PQXX -lpqxx -lpq
 
 export NERVIX_CONTEXT=$work/data/context.json
 "$bin/nervixd" serve --data data --session-listen 127.0.0.1:0 --admin-listen 127.0.0.1:0 --http-listen 127.0.0.1:0 \

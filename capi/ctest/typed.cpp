@@ -9,9 +9,7 @@ using namespace std::chrono_literals;
 using nervix::date, nervix::decimal;
 using std::nullopt, std::optional, std::string, std::tuple, std::vector;
 
-#define THROWS(statement, status, code, words) \
-  throws(                                      \
-      __LINE__, [&] { statement; }, status, code, words)
+#define THROWS(statement, status, code, words) throws(__LINE__, [&] { statement; }, status, code, words)
 
 template <class F> static void throws(int line, F f, nx_status status, const char *code, const char *words) {
   try {
@@ -141,14 +139,10 @@ static void appenders(const nervix::connection &db) {
   const auto rejects = [&](int line, auto append, nx_status status, const char *code, const char *words) {
     auto load = db.append("items");
     load.row(1, 1, "first");
-    throws(
-        line, [&] { append(load), load.commit(); }, status, code, words);
-    throws(
-        line, [&] { load.commit(); }, status, code, words);
+    throws(line, [&] { append(load), load.commit(); }, status, code, words);
+    throws(line, [&] { load.commit(); }, status, code, words);
   };
-#define REJECTS(values, ...) \
-  rejects(                   \
-      __LINE__, [](auto &load) { load.row values; }, __VA_ARGS__)
+#define REJECTS(values, ...) rejects(__LINE__, [](auto &load) { load.row values; }, __VA_ARGS__)
   REJECTS((INT64_MAX, 1, ""), NX_ERR_RANGE, "value.range", "row 1 of the appender: id");
   REJECTS((2, decimal("1.005"), ""), NX_ERR_RANGE, "value.range", "price");
   REJECTS((2, 1000, ""), NX_ERR_RANGE, "value.range", "price");

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Built with the library, or standalone: cmake -S examples/capi -B B -DCMAKE_PREFIX_PATH=PREFIX
-cmake_minimum_required(VERSION 3.15)
+cmake_minimum_required(VERSION 4.4)
 project(nervix_examples LANGUAGES C)
 
 if(NOT TARGET nervix::nervix)
@@ -10,7 +10,8 @@ endif()
 function(nervix_example name source)
   add_executable(${name} ${source})
   target_link_libraries(${name} PRIVATE nervix::nervix)
-  set_target_properties(${name} PROPERTIES CXX_STANDARD 17 INSTALL_RPATH "$ORIGIN/../lib")
+  set_target_properties(${name} PROPERTIES C_STANDARD 23 CXX_STANDARD 23 CXX_SCAN_FOR_MODULES OFF
+    INSTALL_RPATH "$ORIGIN/../lib")
   install(TARGETS ${name} DESTINATION examples)
 endfunction()
 

@@ -194,7 +194,9 @@ inline std::ostream &operator<<(std::ostream &out, change op) {
 }
 
 /* All changes of one epoch, as tuples of a change and the columns. */
-template <class... T> struct epoch_changes : std::vector<std::tuple<change, T...>> { int64_t number = 0; };
+template <class... T> struct epoch_changes : std::vector<std::tuple<change, T...>> {
+  int64_t number = 0;
+};
 
 /* The rows of a table or view as a first epoch of inserts, and then every epoch that changes it. The range never ends, and never skips
  * a change: it throws instead, as after a failover. Discard your copy of the rows then, and subscribe again. After a timeout, another

@@ -103,8 +103,8 @@ func TestVersion(t *testing.T) {
 
 func TestHeaders(t *testing.T) {
 	t.Parallel()
-	for _, compiler := range []string{"gcc", "clang"} {
-		for _, form := range []string{"h c99", "h c11", "h c17", "h c++11", "h c++17", "h c++20", "hpp c++17"} {
+	for _, compiler := range []string{"gcc", "clang-22"} {
+		for _, form := range []string{"h c99", "h c11", "h c23", "h c++11", "h c++17", "h c++23", "hpp c++17", "hpp c++23"} {
 			check(t, compiler+" "+form, func(t *testing.T) {
 				extension, standard, _ := strings.Cut(form, " ")
 				tool(t, compiler, "-x", standard[:len(standard)-2], "-std="+standard, "-fsyntax-only", "-Wall", "-Wextra", "-Wpedantic", "-Wpadded", "-Werror",

@@ -62,7 +62,7 @@ func TestConsumers(t *testing.T) {
 	})
 	check(t, "add_subdirectory", func(t *testing.T) {
 		s := newStage(t).withPlant("20ms")
-		nodes.WriteFile(t, s.folder+"/CMakeLists.txt", fmt.Appendf(nil, "cmake_minimum_required(VERSION 3.15)\nproject(host C CXX)\n"+
+		nodes.WriteFile(t, s.folder+"/CMakeLists.txt", fmt.Appendf(nil, "cmake_minimum_required(VERSION 4.4)\nproject(host C CXX)\n"+
 			"add_subdirectory(%q nervix EXCLUDE_FROM_ALL)\nadd_subdirectory(%q own)\n", root, root+"/examples/capi"))
 		tool(t, "cmake", "-S", s.folder, "-B", s.folder+"/build")
 		tool(t, "cmake", "--build", s.folder+"/build", "--parallel", "2")

@@ -62,9 +62,9 @@ func tool(t testing.TB, words ...string) string {
 // compile builds one source with the installed headers; the program stands in folder, which is searched for includes too.
 func compile(t testing.TB, folder, source string, flags ...string) string {
 	t.Helper()
-	words := []string{"gcc"}
+	words := []string{"gcc", "-std=gnu23"}
 	if strings.HasSuffix(source, ".cpp") {
-		words = []string{"g++", "-std=c++17"}
+		words = []string{"g++", "-std=c++23"}
 	}
 	program := folder + "/program"
 	words = append(words, "-g", "-Wall", "-Wextra", "-Werror", "-pthread", "-I"+prefix+"/include", "-I"+folder, "-o", program, source)
