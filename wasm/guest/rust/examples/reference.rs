@@ -8,7 +8,7 @@ nervix_guest::export!(Job);
 
 /// The mark by which the conformance kit knows the job; the host never calls it.
 #[cfg(target_arch = "wasm32")]
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub extern "C" fn nervix_reference_job_1() -> i32 {
     1
 }
@@ -46,7 +46,7 @@ impl Job {
             Verdict::Refused
         } else if !value.is_null(i) && value.i64(i) < 0 {
             Verdict::Failed
-        } else if ordinal % 2 == 0 {
+        } else if ordinal.is_multiple_of(2) {
             Verdict::Kept(format!("{}#{}", sensor, ordinal))
         } else {
             Verdict::Dropped

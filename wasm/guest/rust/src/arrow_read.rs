@@ -5,9 +5,9 @@
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 
-use crate::column::{numbers, Column};
+use crate::column::{Column, numbers};
 use crate::entry::Batch;
-use crate::flat::{get32, get64, Reader, Span, Table};
+use crate::flat::{Reader, Span, Table, get32, get64};
 use crate::{Init, Kind, Schema, Type};
 
 pub(crate) const HEADER_SCHEMA: u8 = 1;
@@ -48,18 +48,18 @@ fn next_message<'a>(stream: &mut &'a [u8], kind: u8) -> Option<Message<'a>> {
         return None;
     }
     let size = get32(b, 4) as usize;
-    if size % 8 != 0 || size < 8 || size > b.len() - 8 {
+    if !size.is_multiple_of(8) || size < 8 || size > b.len() - 8 {
         return None;
     }
     let rest = &b[8 + size..];
     let mut meta = Reader::new(&b[8..8 + size]);
     let at = get32(b, 8) as usize;
-    if at < 4 || at % 4 != 0 || at > size - 4 {
+    if at < 4 || !at.is_multiple_of(4) || at > size - 4 {
         return None;
     }
     let root = meta.table(at, 5);
     let body = meta.u64(&root, 3);
-    if meta.u8(&root, 1) != kind || body % 8 != 0 || body > rest.len() as u64 {
+    if meta.u8(&root, 1) != kind || !body.is_multiple_of(8) || body > rest.len() as u64 {
         return None;
     }
     let (body, rest) = rest.split_at(body as usize);
@@ -89,7 +89,7 @@ fn field_is(r: &mut Reader<'_>, t: Table, ty: &Type, optional: bool) -> bool {
             let children = r.vector(&t, 5, 4);
             let child = r.element(children, 0, 7);
             let element = ty.element.as_deref();
-            !r.bad && children.count == 1 && element.map_or(false, |e| field_is(r, child, e, false))
+            !r.bad && children.count == 1 && element.is_some_and(|e| field_is(r, child, e, false))
         }
         _ => r.u32(&detail, 0) as usize == 8 * ty.kind.width() && (r.u8(&detail, 1) != 0) == signed(ty.kind),
     };
@@ -143,11 +143,7 @@ pub(crate) fn read_arrow<'a>(mut stream: &'a [u8], known: &mut KnownSchema, init
     for f in &init.input.fields {
         b.columns.push(w.column(&f.ty, f.optional, rows, true)?);
     }
-    if w.nodes.count == 0 && w.buffers.count == 0 {
-        Some(())
-    } else {
-        None
-    }
+    if w.nodes.count == 0 && w.buffers.count == 0 { Some(()) } else { None }
 }
 
 /// Goes through nodes and buffers of a batch in the order of its columns.
@@ -205,7 +201,7 @@ impl<'a> Walk<'a> {
         }
         let rows = length as usize;
         let bits = self.buffer()?;
-        let bitmap = (rows + 7) / 8;
+        let bitmap = rows.div_ceil(8);
         if (nulls > 0 || !bits.is_empty()) && bits.len() < bitmap {
             return None;
         }

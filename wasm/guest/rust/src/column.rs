@@ -27,7 +27,7 @@ pub(crate) fn numbers<T: Number>(b: &[u8]) -> &[T] {
     if b.len() < size {
         return &[];
     }
-    assert!(b.as_ptr() as usize % core::mem::align_of::<T>() == 0 && cfg!(target_endian = "little"), "numbers that are not aligned");
+    assert!((b.as_ptr() as usize).is_multiple_of(core::mem::align_of::<T>()) && cfg!(target_endian = "little"), "numbers that are not aligned");
     // SAFETY: the bytes are there, aligned, borrowed as long as the result, and any of them make a number.
     unsafe { core::slice::from_raw_parts(b.as_ptr().cast(), b.len() / size) }
 }

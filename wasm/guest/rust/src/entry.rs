@@ -4,8 +4,8 @@
 
 use alloc::vec::Vec;
 
-use crate::column::{numbers, Column};
-use crate::flat::{get16, get32, get64, Reader, Table};
+use crate::column::{Column, numbers};
+use crate::flat::{Reader, Table, get16, get32, get64};
 
 /// What one row stands for: the input tokens it carries, and the token that its input columns are read from. A guest hands it on whole and never
 /// makes one. It is lent by a batch or by [`Held`].

@@ -4,8 +4,8 @@
 
 use alloc::vec::Vec;
 
-use crate::arrow_read::{arrow_type, signed, CONTINUATION, HEADER_BATCH, HEADER_SCHEMA, UNIT_NANOSECOND, ZONE};
-use crate::flat::{get32, Writer};
+use crate::arrow_read::{CONTINUATION, HEADER_BATCH, HEADER_SCHEMA, UNIT_NANOSECOND, ZONE, arrow_type, signed};
+use crate::flat::{Writer, get32};
 use crate::message::*;
 use crate::output::{Decision, Output, Routed, Source};
 use crate::{Kind, Type};
@@ -228,7 +228,7 @@ impl SchemaCache {
 }
 
 fn up8(n: usize) -> usize {
-    (n + 7) / 8 * 8
+    n.div_ceil(8) * 8
 }
 
 pub(crate) fn write_batch(w: &mut Writer, o: &Output, rows: usize) {

@@ -40,7 +40,7 @@ macro_rules! export {
     };
     (@ $module:ident $($name:ident($($arg:ident: $ty:ty),*) -> $result:ty),*) => {
         $(
-            #[no_mangle]
+            #[unsafe(no_mangle)]
             pub extern "C" fn $name($($arg: $ty),*) -> $result {
                 $module.$name($($arg),*)
             }
@@ -64,14 +64,15 @@ mod module {
     use alloc::string::String;
     use core::cell::UnsafeCell;
 
-    use crate::instance::{Host, Instance};
     use crate::Processor;
+    use crate::instance::{Host, Instance};
 
+    // SAFETY: the host's functions have these types, and do not touch the module's memory.
     #[link(wasm_import_module = "env")]
-    extern "C" {
-        fn nervix_domain_time_nanos() -> i64;
-        fn nervix_timeout_after_nanos(delay: i64) -> i64;
-        fn nervix_request_state_reset() -> i32;
+    unsafe extern "C" {
+        safe fn nervix_domain_time_nanos() -> i64;
+        safe fn nervix_timeout_after_nanos(delay: i64) -> i64;
+        safe fn nervix_request_state_reset() -> i32;
     }
 
     /// The reason that waits for the host. It is not part of the instance, because the host asks for it after a trap, too.
@@ -99,18 +100,15 @@ mod module {
 
     impl Host for Env {
         fn now(&self) -> i64 {
-            // SAFETY: the host's functions have these types; so have the two below.
-            unsafe { nervix_domain_time_nanos() }
+            nervix_domain_time_nanos()
         }
 
         fn after(&mut self, delay: i64) -> i64 {
-            // SAFETY: see now.
-            unsafe { nervix_timeout_after_nanos(delay) }
+            nervix_timeout_after_nanos(delay)
         }
 
         fn request_reset(&mut self) -> i32 {
-            // SAFETY: see now.
-            unsafe { nervix_request_state_reset() }
+            nervix_request_state_reset()
         }
 
         fn latch(&mut self, reason: &str) {
@@ -132,11 +130,7 @@ mod module {
     #[cfg(feature = "std")]
     fn listen() {
         std::panic::set_hook(Box::new(|info| {
-            let what = match (info.payload().downcast_ref::<&str>(), info.payload().downcast_ref::<String>()) {
-                (Some(text), _) => text,
-                (_, Some(text)) => text.as_str(),
-                _ => "a value that is no text",
-            };
+            let what = info.payload_as_str().unwrap_or("a value that is no text");
             let at = info.location().map_or(String::new(), |l| alloc::format!(" ({}:{})", l.file(), l.line()));
             CHANNEL.set(alloc::format!("panic: {}{}", what, at));
         }));

@@ -63,11 +63,11 @@ impl<'a> Reader<'a> {
             return 0;
         }
         let last = self.bytes.len() - 4;
-        if at % 4 != 0 || at > last {
+        if !at.is_multiple_of(4) || at > last {
             return self.fail();
         }
         let distance = get32(self.bytes, at) as usize;
-        if distance == 0 || distance % 4 != 0 || distance > last - at {
+        if distance == 0 || !distance.is_multiple_of(4) || distance > last - at {
             return self.fail();
         }
         at + distance
@@ -86,7 +86,7 @@ impl<'a> Reader<'a> {
         }
         let vtable = vtable as usize;
         let t = Table { at, vtable, vtable_size: get16(self.bytes, vtable).into(), size: get16(self.bytes, vtable + 2).into() };
-        if t.vtable_size < 4 || t.vtable_size % 2 != 0 || t.vtable_size > len - vtable || t.size < 4 || t.size > len - at {
+        if t.vtable_size < 4 || !t.vtable_size.is_multiple_of(2) || t.vtable_size > len - vtable || t.size < 4 || t.size > len - at {
             self.bad = true;
             return Table::default();
         }
@@ -110,7 +110,7 @@ impl<'a> Reader<'a> {
         if offset == 0 {
             return 0;
         }
-        if offset < 4 || offset + size > t.size || (t.at + offset) % size != 0 {
+        if offset < 4 || offset + size > t.size || !(t.at + offset).is_multiple_of(size) {
             return self.fail();
         }
         t.at + offset
@@ -169,7 +169,7 @@ impl<'a> Reader<'a> {
             return Span::default();
         }
         let count = get32(self.bytes, at) as usize;
-        if count > (self.bytes.len() - at - 4) / size || (count > 0 && (at + 4) % size.min(8) != 0) {
+        if count > (self.bytes.len() - at - 4) / size || (count > 0 && !(at + 4).is_multiple_of(size.min(8))) {
             self.bad = true;
             return Span::default();
         }
@@ -227,7 +227,7 @@ impl Writer {
     }
 
     pub fn pad(&mut self, to: usize) {
-        let n = (self.len() + to - 1) / to * to;
+        let n = self.len().div_ceil(to) * to;
         self.b.resize(n, 0);
     }
 

@@ -88,12 +88,8 @@ pub trait Answer {
     /// Fills an empty column of this type. `value` returns `None` for a row that it has rejected.
     #[doc(hidden)]
     #[inline]
-    fn put_rows(
-        column: &mut GeneratedColumn,
-        rows: usize,
-        rejected: &mut Rejected,
-        mut value: impl FnMut(usize, &mut Rejected) -> Option<Self>,
-    ) where
+    fn put_rows(column: &mut GeneratedColumn, rows: usize, rejected: &mut Rejected, mut value: impl FnMut(usize, &mut Rejected) -> Option<Self>)
+    where
         Self: Sized,
     {
         for row in 0..rows {
@@ -210,15 +206,8 @@ impl<T: Answer, E: core::fmt::Display> Answer for Result<T, E> {
         self.map_err(|e| format!("{}", e))?.put(column)
     }
     #[inline]
-    fn put_rows(
-        column: &mut GeneratedColumn,
-        rows: usize,
-        rejected: &mut Rejected,
-        mut value: impl FnMut(usize, &mut Rejected) -> Option<Self>,
-    ) {
-        T::put_rows(column, rows, rejected, |row, rejected| {
-            value(row, rejected)?.map_err(|e| rejected.push((row, format!("{}", e)))).ok()
-        });
+    fn put_rows(column: &mut GeneratedColumn, rows: usize, rejected: &mut Rejected, mut value: impl FnMut(usize, &mut Rejected) -> Option<Self>) {
+        T::put_rows(column, rows, rejected, |row, rejected| value(row, rejected)?.map_err(|e| rejected.push((row, format!("{}", e)))).ok());
     }
 }
 

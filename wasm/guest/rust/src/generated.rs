@@ -5,7 +5,7 @@
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 
-use crate::column::{octets, Number};
+use crate::column::{Number, octets};
 use crate::flat::Writer;
 use crate::{Kind, Time, Type};
 

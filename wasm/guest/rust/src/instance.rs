@@ -8,11 +8,11 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use crate::arrow_read::{read_arrow, KnownSchema};
+use crate::arrow_read::{KnownSchema, read_arrow};
 use crate::entry::Batch;
-use crate::envelope::{write_output, SchemaCache};
+use crate::envelope::{SchemaCache, write_output};
 use crate::flat::Writer;
-use crate::message::{open, read_init, read_snapshot, snapshot, Variant, MAX_MESSAGE};
+use crate::message::{MAX_MESSAGE, Variant, open, read_init, read_snapshot, snapshot};
 use crate::processor::*;
 use crate::{Init, Output, Schema, StateReader, Timeout};
 
@@ -153,7 +153,7 @@ impl Buffer {
 
 /// Bytes that begin at a multiple of 8, copied if need be; hosts see to it that they do.
 fn align<'a>(b: &'a [u8], room: &'a mut Vec<u64>) -> &'a [u8] {
-    if b.as_ptr() as usize % 8 == 0 {
+    if (b.as_ptr() as usize).is_multiple_of(8) {
         return b;
     }
     room.clear();

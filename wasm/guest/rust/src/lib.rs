@@ -11,8 +11,7 @@
 //! - A callback that fails, or reported a failure, emits nothing.
 //! - A panic ends the instance: the host gets its text and makes a new instance from the state saved last.
 //!
-//! The crate needs `alloc` only. It has no dependencies and builds with Rust 1.63, which is the oldest with a `wasm32` library in a distribution
-//! that this project builds on.
+//! The crate needs `alloc` only. It has no dependencies.
 
 #![cfg_attr(not(any(feature = "std", test)), no_std)]
 #![warn(missing_docs)]
@@ -42,17 +41,17 @@ mod tests;
 
 pub use column::Column;
 pub use entry::{Batch, Entry, Held};
-#[cfg(not(feature = "std"))]
-pub use exports::last_words;
 #[cfg(target_arch = "wasm32")]
 #[doc(hidden)]
 pub use exports::Module;
+#[cfg(not(feature = "std"))]
+pub use exports::last_words;
+pub use function::{Answer, Argument};
 #[doc(hidden)]
 pub use function::{answer_rows, check_signature};
-pub use function::{Answer, Argument};
 pub use generated::{Generated, GeneratedColumn};
 pub use instant::{Duration, Time, Timeout};
-pub use log::{log, LogLevel};
+pub use log::{LogLevel, log};
 pub use output::{Output, Route, Routed, Verdict};
 pub use processor::{Call, Failure, Processor, Result};
 pub use schema::{Field, Init, Kind, Relay, Schema, Type};

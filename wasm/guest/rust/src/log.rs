@@ -23,7 +23,7 @@ pub fn log(level: LogLevel, text: &str) {
     #[cfg(target_arch = "wasm32")]
     {
         #[link(wasm_import_module = "env")]
-        extern "C" {
+        unsafe extern "C" {
             fn nervix_log(level: i32, text: *const u8, size: usize);
         }
         // SAFETY: the host's function has this type, and only reads the text during the call.

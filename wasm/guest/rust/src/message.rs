@@ -6,7 +6,7 @@ use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use crate::flat::{get32, Reader, Table, Writer};
+use crate::flat::{Reader, Table, Writer, get32};
 use crate::{Field, Init, Kind, Result, Schema, StateWriter, Type};
 
 const IDENTIFIER: &[u8; 4] = b"NVWY";

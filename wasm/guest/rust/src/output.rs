@@ -261,7 +261,7 @@ impl Output {
         for (i, r) in self.routes.iter().enumerate() {
             let own = match r.same {
                 None => r.rows,
-                Some(other) if r.rows == 0 && other.0 != i && self.routes.get(other.0).map_or(false, |o| o.same.is_none()) => self[other].rows,
+                Some(other) if r.rows == 0 && other.0 != i && self.routes.get(other.0).is_some_and(|o| o.same.is_none()) => self[other].rows,
                 Some(_) => return Some("a route takes over rows that it cannot have"),
             };
             let fields = &self.init.schema(r.relay).fields;

@@ -113,11 +113,7 @@ pub struct Field {
 
 impl Field {
     fn spelling(&self) -> String {
-        if self.optional {
-            format!("{} OPTIONAL", self.ty)
-        } else {
-            format!("{}", self.ty)
-        }
+        if self.optional { format!("{} OPTIONAL", self.ty) } else { format!("{}", self.ty) }
     }
 }
 

@@ -2,7 +2,7 @@
 
 //! udf::echo(x I64) -> I64 logs its argument and returns it.
 
-use nervix_guest::{log, LogLevel};
+use nervix_guest::{LogLevel, log};
 
 nervix_guest::function!(echo(i64) -> Result<i64, &'static str>);
 

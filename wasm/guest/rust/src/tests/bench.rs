@@ -6,8 +6,8 @@ use std::cell::RefCell;
 use std::fmt::Write;
 use std::rc::Rc;
 
-use crate::arrow_read::{read_arrow, KnownSchema, CONTINUATION};
-use crate::envelope::{write_batch, write_rows, SchemaCache};
+use crate::arrow_read::{CONTINUATION, KnownSchema, read_arrow};
+use crate::envelope::{SchemaCache, write_batch, write_rows};
 use crate::flat::{Reader, Writer};
 use crate::instance::{Host, Instance};
 use crate::message::*;
