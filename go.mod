@@ -8,7 +8,7 @@ require (
 	github.com/apache/arrow-go/v18 v18.9.0
 	github.com/axiomhq/hyperloglog v0.3.0
 	github.com/bufbuild/protocompile v0.14.1
-	github.com/bytecodealliance/wasmtime-go/v44 v44.0.0
+	github.com/bytecodealliance/wasmtime-go/v48 v48.0.0
 	github.com/caio/go-tdigest/v5 v5.0.0
 	github.com/cockroachdb/datadriven v1.0.3
 	github.com/cockroachdb/pebble v0.0.0-20221207173255-0f086d933dac

@@ -20,8 +20,12 @@ func compileFailure(code fault.Code, format string, args ...any) *protocol.Failu
 	return &protocol.Failure{Stage: protocol.StageCompilation, Cause: coded(code, nil, format, args...)}
 }
 
+// TrapOutOfBounds is the Result.Trap of an access outside the guest's memory.
+const TrapOutOfBounds = 1
+
 var trapTexts = map[int]string{
-	0: "call stack exhausted", 1: "out of bounds memory access", 2: "misaligned atomic", 3: "out of bounds table access",
+	0: "call stack exhausted", TrapOutOfBounds: "out of bounds memory access",
+	2: "misaligned atomic", 3: "out of bounds table access",
 	4: "indirect call of a null element", 5: "indirect call of another type", 6: "integer overflow", 7: "integer division by zero",
 	8: "invalid conversion to integer", 9: "unreachable executed",
 }

@@ -31,6 +31,10 @@ type Inspection struct {
 	Logs bool
 	// Functions is the number of functions the module defines.
 	Functions int
+
+	// initializerBytes is the size of the sections that initialize globals, tables and memories. It is an
+	// upper bound for the fuel that Wasmtime charges for applying them.
+	initializerBytes uint64
 }
 
 // CheckMemory rejects a module whose initial memory exceeds max.
@@ -124,18 +128,18 @@ func (m *module) readSection(id byte, r *reader, lim *Limits) *protocol.Failure 
 		m.seen[id] = true
 	}
 	switch id {
-	case 1:
+	case sectionType:
 		m.readTypes(r)
-	case 2:
+	case sectionImport:
 		return m.readImports(r)
-	case 3:
+	case sectionFunction:
 		n := r.count()
 		m.funcs = slices.Grow(m.funcs, n)
 		for range n {
 			m.funcs = append(m.funcs, r.u32())
 			m.defined++
 		}
-	case 4:
+	case sectionTable:
 		return readTables(r)
 	case sectionMemory:
 		n := r.count()
@@ -149,8 +153,10 @@ func (m *module) readSection(id byte, r *reader, lim *Limits) *protocol.Failure 
 		}
 	case sectionExport:
 		return m.readExports(r)
-	case 8:
+	case sectionStart:
 		m.ins.HasStart = true
+	case sectionGlobal, sectionElement, sectionData:
+		m.ins.initializerBytes += uint64(r.left())
 	case sectionCode:
 		return m.readBodies(r, lim)
 	}

@@ -100,6 +100,7 @@ func FuzzInspect(f *testing.F) {
 			t.Error("a guest without functions")
 		case err == nil:
 			exportGlobals(b) // must not panic
+			callBulkImports(b)
 		case !errors.As(err, &failure) || failure.Stage != protocol.StageCompilation || fault.CodeOf(err) == "":
 			t.Errorf("failed with %v", err)
 		}

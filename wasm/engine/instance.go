@@ -3,6 +3,7 @@
 package engine
 
 import (
+	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -282,6 +283,8 @@ func (i *Instance) start(now vtime.Logical) error {
 	defer c.done()
 	i.now = now.NS()
 	i.fill(&c.req, true)
+	// MAX FUEL is for the guest's code, and not for copying its data into the new instance.
+	c.req.Fuel += min(i.mod.Inspection.initializerBytes, math.MaxUint64-c.req.Fuel)
 	i.store = i.mod.code.Instantiate(&c.req, &c.res)
 	i.memory = c.res.Memory
 	i.forwardLog(&c.res)

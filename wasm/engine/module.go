@@ -71,8 +71,9 @@ func (e *Engine) build(m *Module, wasm []byte) {
 	e.compile <- struct{}{}
 	began := osclock.Mono()
 	event := Event{Module: m.Inspection.Identity}
-	var rewritten []byte
-	rewritten, m.globals, m.hasImages = exportGlobals(wasm)
+	var exporting []byte
+	exporting, m.globals, m.hasImages = exportGlobals(wasm)
+	rewritten, indexes := callBulkImports(exporting)
 	m.code, event.FromCache, event.Cause, m.err = e.obtain(m.Inspection.Identity, rewritten)
 	failure, failed := errors.AsType[*protocol.Failure](m.err)
 	if failed && fault.Has(failure.Cause, fault.WasmModule) && len(rewritten) != len(wasm) {
@@ -84,7 +85,7 @@ func (e *Engine) build(m *Module, wasm []byte) {
 		}
 	}
 	if m.err == nil {
-		m.symbols = readSymbols(wasm, len(rewritten)-len(wasm))
+		m.symbols = readSymbols(wasm, len(exporting)-len(wasm), indexes)
 	}
 	<-e.compile
 	event.Took = osclock.Mono().Sub(began)

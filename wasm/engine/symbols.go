@@ -26,11 +26,13 @@ type symbols struct {
 	codeStart int
 	// shift is the number of bytes that exportGlobals has inserted before the code.
 	shift int
+	// indexes undoes callBulkImports, which has run after exportGlobals.
+	indexes indexMap
 }
 
 // readSymbols reads the symbols of a module that Inspect has accepted. The result does not refer to wasm.
-func readSymbols(wasm []byte, shift int) symbols {
-	s := symbols{shift: shift}
+func readSymbols(wasm []byte, shift int, indexes indexMap) symbols {
+	s := symbols{shift: shift, indexes: indexes}
 	var linePrograms reader
 	var lineStrings []byte
 	for r := (&reader{b: wasm, at: 8}); r.left() > 0; {
@@ -96,14 +98,15 @@ func (s *symbols) formatStack(frames []Frame, cut bool) string {
 }
 
 func (s *symbols) formatFrame(frame Frame) string {
-	name, ok := s.functions[frame.Function]
+	function := s.indexes.originalFunction(frame.Function)
+	name, ok := s.functions[function]
 	if !ok {
-		name = fmt.Sprint("function ", frame.Function)
+		name = fmt.Sprint("function ", function)
 	}
 	if frame.Offset == math.MaxUint32 {
 		return name
 	}
-	offset := int(frame.Offset) - s.shift
+	offset := s.indexes.originalOffset(int(frame.Offset)) - s.shift
 	if file, line := s.lines.find(uint32(offset - s.codeStart)); line > 0 {
 		return fmt.Sprintf("%s (%s:%d)", name, file, line)
 	}

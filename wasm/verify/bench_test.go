@@ -31,6 +31,7 @@ func BenchmarkGuest(b *testing.B) {
 		{"pass", "c_passthrough", &Schemas{in, []protocol.Route{{Relay: "out", Schema: numbers("out")}}}},
 		{"numbered", "c_passthrough", &Schemas{in, []protocol.Route{{Relay: "out", Schema: numbers("out", types.Field{Name: "n", Type: types.Of(types.I64)})}}}},
 		{"reference", "c_reference", jobOwn()},
+		{"rust", "rust_reference", jobOwn()},
 	} {
 		wasm, err := os.ReadFile("../guest/testdata/" + guest.file + ".wasm")
 		require.NoError(b, err)

@@ -11,7 +11,7 @@ import (
 	"errors"
 	"sync/atomic"
 
-	"github.com/bytecodealliance/wasmtime-go/v44"
+	"github.com/bytecodealliance/wasmtime-go/v48"
 
 	"github.com/nervix-go/nervix/wasm/engine"
 	"github.com/nervix-go/nervix/wasm/protocol"
@@ -40,6 +40,7 @@ func Open(o engine.BackendOptions) (engine.Backend, error) {
 	c.SetWasmTailCall(false)
 	c.SetWasmGC(false)
 	c.SetWasmFunctionReferences(false)
+	c.SetWasmExceptions(false)
 	c.SetGCSupport(false)
 	c.SetWasmRelaxedSIMD(false)
 	c.SetWasmMemory64(false)
@@ -49,7 +50,7 @@ func Open(o engine.BackendOptions) (engine.Backend, error) {
 	return &backend{engine: wasmtime.NewEngineWithConfig(c)}, nil
 }
 
-func (b *backend) Version() string { return "reference44" }
+func (b *backend) Version() string { return "reference48" }
 
 func (b *backend) Compile(wasm []byte) (engine.Code, error) {
 	m, err := wasmtime.NewModule(b.engine, wasm)
@@ -174,6 +175,8 @@ func (s *store) define(l *wasmtime.Linker) error {
 		l.DefineFunc(s.store, protocol.ImportModule, "nervix_timeout_after_nanos", timeout),
 		l.DefineFunc(s.store, protocol.ImportModule, "nervix_request_state_reset", reset),
 		l.DefineFunc(s.store, protocol.ImportModule, protocol.LogImport().Name, s.logLine),
+		l.DefineFunc(s.store, protocol.ImportModule, engine.MemoryCopyImport, s.memoryCopy),
+		l.DefineFunc(s.store, protocol.ImportModule, engine.MemoryFillImport, s.memoryFill),
 	)
 }
 
@@ -194,4 +197,35 @@ func (s *store) logLine(caller *wasmtime.Caller, level, ptr, size int32) {
 		line.Text = protocol.Printable(memory[start:][:min(length, protocol.MaxLogBytes)])
 	}
 	s.log = append(s.log, line)
+}
+
+// memoryCopy implements engine.MemoryCopyImport.
+func (s *store) memoryCopy(caller *wasmtime.Caller, to, from, size int32) *wasmtime.Trap {
+	destination, trap := s.locate(caller, to, size)
+	if trap != nil {
+		return trap
+	}
+	source, trap := s.locate(caller, from, size)
+	copy(destination, source)
+	return trap
+}
+
+// memoryFill implements engine.MemoryFillImport.
+func (s *store) memoryFill(caller *wasmtime.Caller, to, value, size int32) *wasmtime.Trap {
+	destination, trap := s.locate(caller, to, size)
+	for k := range destination {
+		destination[k] = byte(value)
+	}
+	return trap
+}
+
+// locate returns a range of the guest's memory, or a trap if the range is out of bounds.
+func (s *store) locate(caller *wasmtime.Caller, ptr, size int32) ([]byte, *wasmtime.Trap) {
+	memory := caller.GetExport("memory").Memory().UnsafeData(caller)
+	start, length := int(uint32(ptr)), int(uint32(size))
+	if start+length > len(memory) {
+		s.outOfBounds = true
+		return nil, wasmtime.NewTrap("out of bounds")
+	}
+	return memory[start:][:length], nil
 }

@@ -5,7 +5,7 @@ package reference
 import (
 	"errors"
 
-	"github.com/bytecodealliance/wasmtime-go/v44"
+	"github.com/bytecodealliance/wasmtime-go/v48"
 
 	"github.com/nervix-go/nervix/wasm/engine"
 	"github.com/nervix-go/nervix/wasm/protocol"
@@ -20,6 +20,8 @@ type store struct {
 	funcs    [engine.NoExport]*wasmtime.Func
 	ceiling  uint64
 	counted  uint64
+	// outOfBounds means that locate has trapped. The library's Go API gives that trap no code or stack.
+	outOfBounds bool
 
 	now      int64
 	handle   int64
@@ -107,6 +109,10 @@ func (s *store) lastWords(r *engine.Result) {
 
 func (s *store) failed(r *engine.Result, at engine.Export, err error) {
 	r.At, r.Trap, r.Status, r.Message = at, -1, engine.StatusFault, err.Error()
+	if s.outOfBounds {
+		r.Status, r.Trap = engine.StatusTrap, engine.TrapOutOfBounds
+		return
+	}
 	var trap *wasmtime.Trap
 	if !errors.As(err, &trap) {
 		return

@@ -64,6 +64,7 @@ wasmtime_error_t *nv_create_memory(void *env, const wasm_memorytype_t *ty, size_
     return wasmtime_error_new("linear memory refused");
   }
   g->inst = i;
+  i->last_memory = g->mem;
   i->linear = wanted;
   *ret = (wasmtime_linear_memory_t){g, get_memory, grow_memory, delete_memory};
   return NULL;

@@ -18,7 +18,7 @@ static const char *const signatures[NV_EXPORTS][2] = {
 
 static const struct { const char *name, *params, *results; } imports[] = {
     {"nervix_domain_time_nanos", "", "l"}, {"nervix_timeout_after_nanos", "l", "l"}, {"nervix_request_state_reset", "", "i"},
-    {"nervix_log", "iii", ""}};
+    {"nervix_log", "iii", ""}, {"memory.copy", "iii", ""}, {"memory.fill", "iii", ""}};
 
 static char *copy_text(const wasm_byte_vec_t *v) {
   size_t n = v->size;
@@ -57,6 +57,7 @@ static wasm_config_t *configure(const nv_config *c, nv_pool *pool) {
   wasmtime_config_wasm_tail_call_set(k, false);
   wasmtime_config_wasm_gc_set(k, false);
   wasmtime_config_wasm_function_references_set(k, false);
+  wasmtime_config_wasm_exceptions_set(k, false);
   wasmtime_config_gc_support_set(k, false);
   wasmtime_config_wasm_relaxed_simd_set(k, false);
   wasmtime_config_wasm_memory64_set(k, false);
@@ -234,11 +235,9 @@ void nv_module_delete(nv_module *m) {
 
 // Host functions: they read the operation's snapshot and record what the guest asks for; the Go side acts on it afterwards.
 
-static nv_inst *instance_of(wasmtime_caller_t *caller) { return wasmtime_context_get_data(wasmtime_caller_context(caller)); }
-
 static wasm_trap_t *domain_time(void *env, wasmtime_caller_t *caller, wasmtime_val_raw_t *v, size_t n) {
   (void)env, (void)n;
-  nv_inst *i = instance_of(caller);
+  nv_inst *i = nv_instance_of(caller);
   i->read_time = 1;
   v[0].i64 = i->now;
   return NULL;
@@ -257,7 +256,7 @@ static bool room_for_timeout(nv_inst *i) {
 
 static wasm_trap_t *timeout_after(void *env, wasmtime_caller_t *caller, wasmtime_val_raw_t *v, size_t n) {
   (void)env, (void)n;
-  nv_inst *i = instance_of(caller);
+  nv_inst *i = nv_instance_of(caller);
   int64_t delay = v[0].i64;
   v[0].i64 = -1;
   if (!(i->allow & NV_ALLOW_TIMEOUT) || !room_for_timeout(i)) return NULL;
@@ -268,7 +267,7 @@ static wasm_trap_t *timeout_after(void *env, wasmtime_caller_t *caller, wasmtime
 
 static wasm_trap_t *request_reset(void *env, wasmtime_caller_t *caller, wasmtime_val_raw_t *v, size_t n) {
   (void)env, (void)n;
-  nv_inst *i = instance_of(caller);
+  nv_inst *i = nv_instance_of(caller);
   bool taken = i->allow & NV_ALLOW_RESET;
   i->reset |= taken;
   v[0].i64 = 0;
@@ -278,7 +277,7 @@ static wasm_trap_t *request_reset(void *env, wasmtime_caller_t *caller, wasmtime
 
 static wasm_trap_t *log_line(void *env, wasmtime_caller_t *caller, wasmtime_val_raw_t *v, size_t n) {
   (void)env, (void)n;
-  nv_inst *i = instance_of(caller);
+  nv_inst *i = nv_instance_of(caller);
   uint32_t level = (uint32_t)v[0].i32;
   uint64_t ptr = (uint32_t)v[1].i32, size = (uint32_t)v[2].i32;
   if (level > NV_LOG_ERROR) level = NV_LOG_ERROR;
@@ -311,7 +310,8 @@ static wasm_valtype_vec_t types(const char *letters) {
 }
 
 char *nv_define_imports(wasmtime_linker_t *linker) {
-  const wasmtime_func_unchecked_callback_t callbacks[] = {domain_time, timeout_after, request_reset, log_line};
+  const wasmtime_func_unchecked_callback_t callbacks[] = {domain_time, timeout_after, request_reset, log_line,
+                                                          nv_memory_copy, nv_memory_fill};
   for (size_t k = 0; k < sizeof imports / sizeof *imports; k++) {
     wasm_valtype_vec_t params = types(imports[k].params), results = types(imports[k].results);
     wasm_functype_t *type = wasm_functype_new(&params, &results);

@@ -34,6 +34,7 @@ struct nv_inst {
   uint8_t allow, reset, read_time;
   // Linear memory of all memories together.
   uint64_t ceiling, linear, wanted;
+  struct nv_mem *last_memory; // the one that was created last
   uint8_t refused; // 0 or one of NV_MEMORY_*
   // Asked-for timeouts of the operation; the array is made by the first and kept.
   nv_timeout *timeouts;
@@ -61,5 +62,11 @@ wasmtime_error_t *nv_create_memory(void *env, const wasm_memorytype_t *ty, size_
 bool nv_with_stack(void (*work)(void *), void *argument);
 // The host functions.
 char *nv_define_imports(wasmtime_linker_t *linker);
+wasm_trap_t *nv_memory_copy(void *env, wasmtime_caller_t *caller, wasmtime_val_raw_t *v, size_t n);
+wasm_trap_t *nv_memory_fill(void *env, wasmtime_caller_t *caller, wasmtime_val_raw_t *v, size_t n);
+
+static inline nv_inst *nv_instance_of(wasmtime_caller_t *caller) {
+  return wasmtime_context_get_data(wasmtime_caller_context(caller));
+}
 
 #endif

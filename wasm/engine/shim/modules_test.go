@@ -15,7 +15,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/bytecodealliance/wasmtime-go/v44"
+	"github.com/bytecodealliance/wasmtime-go/v48"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/internal/soak"
@@ -327,7 +327,7 @@ func TestCache(t *testing.T) {
 	if e := get(engine.ProfileGuard, shim.Options{Trusted: true}.Open); e.FromCache {
 		t.Errorf("another setting: %+v", e)
 	}
-	files, _ := filepath.Glob(filepath.Join(dir, "*guard-wasmtime44.0.0s*.code"))
+	files, _ := filepath.Glob(filepath.Join(dir, "*guard-wasmtime"+shim.LibraryVersion+"s*.code"))
 	slices.SortFunc(files, func(a, b string) int { return len(a) - len(b) })
 	if len(files) != 2 {
 		t.Fatalf("files %v", files)
@@ -368,7 +368,7 @@ func write(t *testing.T, path string, b []byte) {
 
 // The declarations of wasmtime_abi.h are those of the library that is linked.
 func TestDeclarations(t *testing.T) {
-	out, err := exec.Command("go", "list", "-m", "-f", "{{.Version}} {{.Dir}}", "github.com/bytecodealliance/wasmtime-go/v44").Output()
+	out, err := exec.Command("go", "list", "-m", "-f", "{{.Version}} {{.Dir}}", "github.com/bytecodealliance/wasmtime-go/v48").Output()
 	require.NoError(t, err)
 	version, dir, _ := strings.Cut(strings.TrimSpace(string(out)), " ")
 	if version != "v"+shim.LibraryVersion {
@@ -408,6 +408,7 @@ func layoutProgram(own string) string {
 	b.WriteString("_Static_assert(offsetof(wasmtime_extern_t, of) == offsetof(own_wasmtime_extern_t, of), \"extern\");\n")
 	for field, n := range map[string]string{"WASMTIME_EXTERN_FUNC": "0", "WASMTIME_EXTERN_MEMORY": "3", "WASM_EXTERN_FUNC": "0", "WASM_EXTERN_MEMORY": "3",
 		"WASMTIME_EXTERN_GLOBAL": "1", "WASMTIME_I32": "0", "WASMTIME_F32": "2",
+		"WASMTIME_TRAP_CODE_MEMORY_OUT_OF_BOUNDS": "1",
 		"WASM_I32": "0", "WASM_I64": "1", "WASMTIME_OPT_LEVEL_SPEED": "1", "WASMTIME_TRAP_CODE_INTERRUPT": "10", "WASMTIME_TRAP_CODE_OUT_OF_FUEL": "11"} {
 		fmt.Fprintf(&b, "_Static_assert(%s == %s, \"%s\");\n", field, n, field)
 	}

@@ -6,7 +6,7 @@
 package shim
 
 /*
-#cgo CFLAGS: -O2 -Wall -Wextra
+#cgo CFLAGS: -std=gnu23 -O2 -Wall -Wextra
 #cgo noescape nv_run
 #cgo nocallback nv_run
 #cgo noescape nv_instantiate
@@ -30,14 +30,14 @@ import (
 	"errors"
 	"unsafe"
 
-	"github.com/bytecodealliance/wasmtime-go/v44" // brings the library
+	"github.com/bytecodealliance/wasmtime-go/v48" // brings the library
 
 	"github.com/nervix-go/nervix/wasm/engine"
 	"github.com/nervix-go/nervix/wasm/protocol"
 )
 
 // LibraryVersion is the version of libwasmtime that wasmtime_abi.h declares; a test compares it with the module that is linked.
-const LibraryVersion = "44.0.0"
+const LibraryVersion = "48.0.0"
 
 // shimVersion changes when a setting of the compiler changes that the library does not check on its own.
 const shimVersion = "1"

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //
-// The part of the C interface of libwasmtime 44.0.0 that the shim uses, declared here because the headers of a Go module that is
+// The part of the C interface of libwasmtime 48.0.0 that the shim uses, declared here because the headers of a Go module that is
 // only linked cannot be included. layout_test.go compiles these declarations beside the library's own headers and fails if a size,
 // an offset or a prototype differs.
 #ifndef NV_WASMTIME_ABI_H
@@ -66,12 +66,12 @@ enum { NV_EXTERN_FUNC = 0, NV_EXTERN_GLOBAL = 1, NV_EXTERN_MEMORY = 3 };     // 
 enum { NV_TYPE_FUNC = 0, NV_TYPE_MEMORY = 3 };                               // wasm_externtype_kind
 enum { NV_VAL_I32 = 0, NV_VAL_I64 = 1, NV_VAL_F32 = 2 };                     // wasm_valtype_kind
 enum { NV_OPT_SPEED = 1 };                                                   // wasmtime_opt_level
-enum { NV_TRAP_INTERRUPT = 10, NV_TRAP_OUT_OF_FUEL = 11 };                   // wasmtime_trap_code
+enum { NV_TRAP_OUT_OF_BOUNDS = 1, NV_TRAP_INTERRUPT = 10, NV_TRAP_OUT_OF_FUEL = 11 }; // wasmtime_trap_code
 
 wasm_config_t *wasm_config_new(void);
 wasm_engine_t *wasm_engine_new_with_config(wasm_config_t *);
 void wasm_engine_delete(wasm_engine_t *);
-void wasmtime_engine_increment_epoch(wasm_engine_t *);
+void wasmtime_engine_increment_epoch(const wasm_engine_t *);
 
 void wasmtime_config_consume_fuel_set(wasm_config_t *, bool);
 void wasmtime_config_epoch_interruption_set(wasm_config_t *, bool);
@@ -80,6 +80,7 @@ void wasmtime_config_wasm_threads_set(wasm_config_t *, bool);
 void wasmtime_config_wasm_tail_call_set(wasm_config_t *, bool);
 void wasmtime_config_wasm_function_references_set(wasm_config_t *, bool);
 void wasmtime_config_wasm_gc_set(wasm_config_t *, bool);
+void wasmtime_config_wasm_exceptions_set(wasm_config_t *, bool);
 void wasmtime_config_gc_support_set(wasm_config_t *, bool);
 void wasmtime_config_wasm_relaxed_simd_set(wasm_config_t *, bool);
 void wasmtime_config_wasm_multi_memory_set(wasm_config_t *, bool);
@@ -99,7 +100,7 @@ wasmtime_error_t *wasmtime_module_new(wasm_engine_t *, const uint8_t *, size_t, 
 void wasmtime_module_delete(wasmtime_module_t *);
 void wasmtime_module_imports(const wasmtime_module_t *, wasm_importtype_vec_t *);
 void wasmtime_module_exports(const wasmtime_module_t *, wasm_exporttype_vec_t *);
-wasmtime_error_t *wasmtime_module_serialize(wasmtime_module_t *, wasm_byte_vec_t *);
+wasmtime_error_t *wasmtime_module_serialize(const wasmtime_module_t *, wasm_byte_vec_t *);
 wasmtime_error_t *wasmtime_module_deserialize(wasm_engine_t *, const uint8_t *, size_t, wasmtime_module_t **);
 
 wasmtime_linker_t *wasmtime_linker_new(wasm_engine_t *);
@@ -127,7 +128,7 @@ bool wasmtime_caller_export_get(wasmtime_caller_t *, const char *, size_t, wasmt
 
 wasmtime_error_t *wasmtime_func_call_unchecked(wasmtime_context_t *, const wasmtime_func_t *, wasmtime_val_raw_t *, size_t,
                                                wasm_trap_t **);
-uint8_t *wasmtime_memory_data(const wasmtime_context_t *, const wasmtime_memory_t *);
+uint8_t *wasmtime_memory_data(wasmtime_context_t *, const wasmtime_memory_t *);
 size_t wasmtime_memory_data_size(const wasmtime_context_t *, const wasmtime_memory_t *);
 wasmtime_error_t *wasmtime_memory_grow(wasmtime_context_t *, const wasmtime_memory_t *, uint64_t, uint64_t *);
 void wasmtime_global_get(wasmtime_context_t *, const wasmtime_global_t *, wasmtime_val_t *);
@@ -136,6 +137,7 @@ wasmtime_error_t *wasmtime_global_set(wasmtime_context_t *, const wasmtime_globa
 wasmtime_error_t *wasmtime_error_new(const char *);
 void wasmtime_error_delete(wasmtime_error_t *);
 void wasmtime_error_message(const wasmtime_error_t *, wasm_byte_vec_t *);
+wasm_trap_t *wasmtime_trap_new_code(uint8_t);
 bool wasmtime_trap_code(const wasm_trap_t *, uint8_t *);
 void wasm_trap_message(const wasm_trap_t *, wasm_byte_vec_t *);
 void wasm_trap_delete(wasm_trap_t *);
