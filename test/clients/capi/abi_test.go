@@ -60,7 +60,7 @@ func TestABI(t *testing.T) {
 		}
 	})
 	check(t, "abidiff and the prefix of CMake", func(t *testing.T) {
-		unstripped := variant(t, "-DNERVIX_STRIP=OFF")
+		unstripped := variant(t, gcc, "-DNERVIX_STRIP=OFF")
 		sameFiles(t, unstripped)
 		described := t.TempDir() + "/built.abi"
 		tool(t, "abidw", "--headers-dir", "include/nervix", "--drop-private-types", "--exported-interfaces-only", "--drop-undefined-syms", "--no-corpus-path",
@@ -103,7 +103,7 @@ func TestVersion(t *testing.T) {
 
 func TestHeaders(t *testing.T) {
 	t.Parallel()
-	for _, compiler := range []string{"gcc", "clang-22"} {
+	for _, compiler := range []string{gcc.c, clang.c} {
 		for _, form := range []string{"h c99", "h c11", "h c23", "h c++11", "h c++17", "h c++23", "hpp c++17", "hpp c++23"} {
 			check(t, compiler+" "+form, func(t *testing.T) {
 				extension, standard, _ := strings.Cut(form, " ")

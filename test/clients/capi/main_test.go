@@ -59,12 +59,25 @@ func tool(t testing.TB, words ...string) string {
 	return string(text)
 }
 
+// compilers names the commands for C and C++.
+type compilers struct{ c, cpp string }
+
+var (
+	gcc   = compilers{"gcc", "g++"}
+	clang = compilers{"clang-22", "clang++-22"}
+)
+
 // compile builds one source with the installed headers; the program stands in folder, which is searched for includes too.
 func compile(t testing.TB, folder, source string, flags ...string) string {
 	t.Helper()
-	words := []string{"gcc", "-std=gnu23"}
+	return compileWith(t, gcc, folder, source, flags...)
+}
+
+func compileWith(t testing.TB, with compilers, folder, source string, flags ...string) string {
+	t.Helper()
+	words := []string{with.c, "-std=gnu23"}
 	if strings.HasSuffix(source, ".cpp") {
-		words = []string{"g++", "-std=c++23"}
+		words = []string{with.cpp, "-std=c++23"}
 	}
 	program := folder + "/program"
 	words = append(words, "-g", "-Wall", "-Wextra", "-Werror", "-pthread", "-I"+prefix+"/include", "-I"+folder, "-o", program, source)
@@ -78,10 +91,10 @@ func linking(prefix string) []string {
 }
 
 // variant builds and installs the library with options of CMake, and gives the prefix.
-func variant(t *testing.T, options ...string) string {
+func variant(t *testing.T, with compilers, options ...string) string {
 	folder := t.TempDir() + "/with space"
 	tool(t, append([]string{"cmake", "-S", ".", "-B", folder + "/build"}, options...)...)
-	tool(t, "cmake", "--build", folder+"/build")
+	tool(t, "env", "CC="+with.c, "cmake", "--build", folder+"/build")
 	tool(t, "cmake", "--install", folder+"/build", "--prefix", folder+"/prefix")
 	return folder + "/prefix"
 }

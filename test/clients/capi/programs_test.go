@@ -23,7 +23,7 @@ var (
 )
 
 // each compiles programs of capi/ctest with flags, and runs them behind the words of runner.
-func each(t *testing.T, names, flags []string, runner ...string) {
+func each(t *testing.T, with compilers, names, flags []string, runner ...string) {
 	for _, name := range names {
 		check(t, name, func(t *testing.T) {
 			open := newStage
@@ -35,7 +35,7 @@ func each(t *testing.T, names, flags []string, runner ...string) {
 			}
 			s := open(t)
 			writeMisuse(t, s.folder)
-			s.run(append(slices.Clone(runner), compile(t, s.folder, "capi/ctest/"+name, flags...))...)
+			s.run(append(slices.Clone(runner), compileWith(t, with, s.folder, "capi/ctest/"+name, flags...))...)
 		})
 	}
 }
@@ -55,7 +55,7 @@ func allInSoak(all []string, usual ...string) []string {
 
 func TestPlain(t *testing.T) {
 	t.Parallel()
-	each(t, programs, linking(prefix))
+	each(t, gcc, programs, linking(prefix))
 	check(t, "loading.c", func(t *testing.T) {
 		s := newStage(t)
 		s.run(compile(t, s.folder, "capi/ctest/loading.c", "-ldl"), library, otherLibrary(t))
@@ -97,25 +97,27 @@ func fixedLayout() []string {
 
 func TestAddressSanitizer(t *testing.T) {
 	t.Parallel()
-	each(t, allInSoak(programs, "owners.cpp"), append(linking(prefix), addressSanitizer...), fixedLayout()...)
+	each(t, gcc, allInSoak(programs, "owners.cpp"), append(linking(prefix), addressSanitizer...), fixedLayout()...)
 }
 
 // TestThreadSanitizer leaves signals out: it holds a handler back while its thread waits in Go.
 func TestThreadSanitizer(t *testing.T) {
 	t.Parallel()
 	names := allInSoak(without("signals.c"), "threads.c", "rows.c")
-	each(t, names, append(linking(prefix), "-fsanitize=thread"), fixedLayout()...)
+	each(t, gcc, names, append(linking(prefix), "-fsanitize=thread"), fixedLayout()...)
 }
 
-// TestInstrumentedLibrary has AddressSanitizer in the library's own C and Go as well.
+// TestInstrumentedLibrary has AddressSanitizer in the library's own C and Go as well. It uses clang,
+// because go build -asan rejects a GCC whose name starts with its target, as conda-forge's does.
 func TestInstrumentedLibrary(t *testing.T) {
 	t.Parallel()
-	each(t, programs, append(linking(variant(t, "-DNERVIX_GO_FLAGS=-asan", "-DNERVIX_EXAMPLES=OFF")), addressSanitizer...), fixedLayout()...)
+	instrumented := variant(t, clang, "-DNERVIX_GO_FLAGS=-asan", "-DNERVIX_EXAMPLES=OFF")
+	each(t, clang, programs, append(linking(instrumented), addressSanitizer...), fixedLayout()...)
 }
 
 func TestValgrind(t *testing.T) {
 	t.Parallel()
-	each(t, allInSoak(programs, "rows.c"), linking(prefix), valgrind...)
+	each(t, gcc, allInSoak(programs, "rows.c"), linking(prefix), valgrind...)
 	check(t, "a leak of the host still shows", func(t *testing.T) {
 		s := &stage{t: t, folder: t.TempDir()}
 		got := s.try(append(slices.Clone(valgrind), compile(t, s.folder, "capi/ctest/leak.c", linking(prefix)...))...)
