@@ -32,8 +32,7 @@ type Inspection struct {
 	// Functions is the number of functions the module defines.
 	Functions int
 
-	// initializerBytes is the size of the sections that initialize globals, tables and memories. It is an
-	// upper bound for the fuel that Wasmtime charges for applying them.
+	// initializerBytes is the size of the sections that initialize globals, tables and memories.
 	initializerBytes uint64
 }
 

@@ -101,6 +101,7 @@ func FuzzInspect(f *testing.F) {
 		case err == nil:
 			exportGlobals(b) // must not panic
 			callBulkImports(b)
+			mergeDataSegments(b)
 		case !errors.As(err, &failure) || failure.Stage != protocol.StageCompilation || fault.CodeOf(err) == "":
 			t.Errorf("failed with %v", err)
 		}

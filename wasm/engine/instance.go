@@ -284,7 +284,7 @@ func (i *Instance) start(now vtime.Logical) error {
 	i.now = now.NS()
 	i.fill(&c.req, true)
 	// MAX FUEL is for the guest's code, and not for copying its data into the new instance.
-	c.req.Fuel += min(i.mod.Inspection.initializerBytes, math.MaxUint64-c.req.Fuel)
+	c.req.Fuel += min(i.mod.initializerFuel, math.MaxUint64-c.req.Fuel)
 	i.store = i.mod.code.Instantiate(&c.req, &c.res)
 	i.memory = c.res.Memory
 	i.forwardLog(&c.res)

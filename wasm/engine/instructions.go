@@ -8,6 +8,7 @@ const (
 	opEnd      = 0x0b
 	opCall     = 0x10
 	opTableSet = 0x26
+	opI32Const = 0x41
 	opRefFunc  = 0xd2
 	// opBulk and opVector are prefixes. A number that selects the instruction follows them.
 	opBulk   = 0xfc
@@ -47,7 +48,7 @@ func skipImmediates(r *reader, op byte) (changesTable bool) {
 	case 0x00, opNop, 0x05, opEnd, 0x0f, 0x1a, 0x1b, 0xd1: // control, drop, select and ref.is_null
 	case 0x02, 0x03, 0x04, 0x0c, 0x0d, opCall, // blocks and branches
 		0x20, 0x21, 0x22, 0x23, 0x24, 0x25, opTableSet, // variables and table.get
-		0x3f, 0x40, 0x41, 0x42, 0xd0, opRefFunc: // memory.size, memory.grow and constants
+		0x3f, 0x40, opI32Const, 0x42, 0xd0, opRefFunc: // memory.size, memory.grow and constants
 		skipNumbers(r, 1)
 	case 0x0e: // br_table
 		skipNumbers(r, r.count()+1)

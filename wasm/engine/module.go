@@ -3,6 +3,7 @@
 package engine
 
 import (
+	"bytes"
 	"context"
 	"errors"
 
@@ -23,6 +24,9 @@ type Module struct {
 	globals   []string
 	hasImages bool
 	symbols   symbols
+	// initializerFuel is an upper bound for what Wasmtime charges to initialize globals, tables and memories:
+	// a unit for each byte of their sections in the rewritten module.
+	initializerFuel uint64
 }
 
 // Acquire validates and compiles a module, which may take seconds. Concurrent calls share one
@@ -74,9 +78,11 @@ func (e *Engine) build(m *Module, wasm []byte) {
 	var exporting []byte
 	exporting, m.globals, m.hasImages = exportGlobals(wasm)
 	rewritten, indexes := callBulkImports(exporting)
+	rewritten = mergeDataSegments(rewritten)
+	m.initializerFuel = m.Inspection.initializerBytes + uint64(max(0, len(rewritten)-len(wasm)))
 	m.code, event.FromCache, event.Cause, m.err = e.obtain(m.Inspection.Identity, rewritten)
 	failure, failed := errors.AsType[*protocol.Failure](m.err)
-	if failed && fault.Has(failure.Cause, fault.WasmModule) && len(rewritten) != len(wasm) {
+	if failed && fault.Has(failure.Cause, fault.WasmModule) && !bytes.Equal(rewritten, wasm) {
 		// The offsets in a compiler's message must be those of the user's file.
 		if code, _, err := e.translate(wasm); err != nil {
 			m.err = err

@@ -146,9 +146,11 @@ func TestInitializersNeedNoFuel(t *testing.T) {
 		"(elem func " + strings.Repeat("$f ", 3000) + ")" +
 		"(elem (i32.const 0) funcref " + strings.Repeat("(ref.func $f)", 3000) + ")" +
 		strings.Repeat(`(data (i32.const 0) "") (elem (i32.const 0) $f) (global funcref (ref.func $f))`, 100)}
+	padded := watguest.Guest{Extra: `(data (i32.const 0) "a") (data (i32.const 300) "b")`}
 	each(t, engine.Limits{}, func(w world) {
 		for _, fuel := range []uint64{1, math.MaxUint64} {
 			w.instance(g, protocol.Limits{Fuel: fuel, Memory: plain.Memory})
+			w.instance(padded, protocol.Limits{Fuel: fuel, Memory: plain.Memory})
 		}
 	})
 }
