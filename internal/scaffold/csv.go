@@ -272,7 +272,8 @@ func (s *sample) typeField(f *field, c *column, point byte, certain, inline bool
 	case format != "" && inline:
 		s.note("%s stays a STRING; to get a DATETIME, use a codec with ENCODE %[1]s AS FORMAT '%s'", f.name, format)
 	case format != "":
-		if f.shape.strings, f.format = c.values, format; !strings.Contains(format, "%z") {
+		f.shape.strings, f.format = c.values, format
+		if !f.isDate() && !strings.Contains(format, "%z") {
 			s.note("%s is read as UTC; for local times, add TIME ZONE 'Europe/Berlin' or the like after its FORMAT", f.name)
 		}
 		return

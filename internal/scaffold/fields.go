@@ -43,6 +43,14 @@ type field struct {
 	serialDates bool
 }
 
+// isDate reports whether the values are days without a time of day, which a program keeps as DATE.
+func (f field) isDate() bool {
+	if f.column != nil {
+		return f.column.Type == "DATETIME" && f.column.TimeType == sqlDate
+	}
+	return f.format != "" && !strings.Contains(f.format, "%M")
+}
+
 // key returns the field's key if it is a top-level one, and "" otherwise.
 func (f field) key() string {
 	if len(f.path.Steps) != 1 {

@@ -7,7 +7,6 @@ import (
 	"cmp"
 	"errors"
 	"slices"
-	"strings"
 )
 
 // looseFraction matches the numbers .5, 5. and +1.5, which the codec reads but does not write.
@@ -45,7 +44,7 @@ func (c *column) addForSQL(value, row []byte) {
 // refineForSQL adjusts the field that typeField has chosen for a column.
 func (c *csvPlan) refineForSQL(f *field, values *column) {
 	f.shape.times = values.isoTimes
-	if f.format != "" && !strings.Contains(f.format, "%M") {
+	if f.isDate() {
 		f.castTo = sqlDate
 	}
 	isText := values.values > 0 && f.shape.notTime && !f.shape.holdsLocalTimes()

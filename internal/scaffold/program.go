@@ -42,6 +42,9 @@ func (p *program) String() string {
 	statement("CREATE SCHEMA record %s", p.list(schemaField))
 
 	decode, encode := p.decode, "JSON"
+	if slices.ContainsFunc(p.fields, field.isDate) {
+		encode = "JSON WITH DATES"
+	}
 	for _, codec := range p.codecs {
 		statement("%s", codec)
 	}
@@ -95,6 +98,9 @@ func needsCodec(f field) bool {
 }
 
 func schemaField(f field) string {
+	if f.isDate() {
+		return fieldName(f.name) + " " + sqlDate
+	}
 	if f.column != nil {
 		return fieldName(f.name) + " " + f.column.Type
 	}
@@ -133,6 +139,8 @@ func (p *program) times(csv bool) string {
 	for _, f := range p.fields {
 		if _, scalar := f.shape.fieldTypes(); csv && f.format != "" {
 			items = append(items, fieldName(f.name)+" AS FORMAT "+quote(f.format))
+		} else if f.isDate() {
+			items = append(items, fieldName(f.name)+" AS FORMAT '%Y-%m-%d'")
 		} else if scalar == types.Datetime {
 			items = append(items, fieldName(f.name)+" AS RFC3339")
 		}

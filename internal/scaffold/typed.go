@@ -72,7 +72,8 @@ func (p *program) parquetClauses() (codec string) {
 		if !strings.EqualFold(f.name, f.column.Name) || f.name != f.column.Name && p.hasOtherCase(f.column.Name) {
 			paths = append(paths, fieldName(f.name)+" = "+quote(f.column.Name))
 		}
-		if timeType().MatchString(f.column.decodedType()) { // for an emitter that uses the codec
+		// The unit is for an emitter that uses the codec. An NSPL program declares days as DATE, which has none.
+		if timeType().MatchString(f.column.decodedType()) && (p.forSQL || !f.isDate()) {
 			times = append(times, fieldName(f.name)+" AS EPOCH MICROSECONDS")
 		}
 	}

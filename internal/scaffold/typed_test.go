@@ -37,6 +37,23 @@ func TestFilesThatStateTheirSchema(t *testing.T) {
 	}
 }
 
+func TestDatesAreWrittenWithoutTime(t *testing.T) {
+	const avro = `{"type":"record","name":"r","fields":[{"name":"day","type":{"type":"int","logicalType":"date"}}]}`
+	o := Options{Input: "a", Output: "out", ParquetColumns: func() ([]Column, error) {
+		return []Column{{Name: "day", Type: "DATETIME", TimeType: sqlDate, SQLType: sqlDate}}, nil
+	}}
+	for _, input := range []string{"PAR1\x15", string(textstream.AvroHeader([]byte(avro))), "id,day\n1,31.01.2026\n"} {
+		program, _, err := Generate(strings.NewReader(input), o)
+		if err != nil {
+			t.Fatal(err)
+		}
+		writesDates := strings.Contains(program, "day DATE)") && strings.Contains(program, "ENCODE JSON WITH DATES;")
+		if !writesDates || strings.Contains(program, "EPOCH") {
+			t.Errorf("the program does not keep the day as a date:\n%s", program)
+		}
+	}
+}
+
 func TestContainersInsideGzip(t *testing.T) {
 	generate := func(name string, content []byte) (string, error) {
 		var file bytes.Buffer

@@ -122,8 +122,8 @@ func TestInitProgramRuns(t *testing.T) {
 	nodes.AppendFile(t, dir+"/in.csv", "Umsatz;;\r\n;;\r\nStra\xdfe;Tag;Betrag\r\n\"A;\r\nB\";31.01.2026;1,5\r\nC;01.02.2026;\r\n;;\r\n")
 	cli := nodes.Must(nodes.CLI())
 	made := nodes.RunCommand(t, dir, exec.Command(cli, "init", "in.csv"))
-	want(t, run(t, dir, made.Stdout), dir+"/out/in.ndjson", `{"Straße":"A;\r\nB","Tag":"2026-01-31T00:00:00+00:00","Betrag":1.5}
-{"Straße":"C","Tag":"2026-02-01T00:00:00+00:00"}
+	want(t, run(t, dir, made.Stdout), dir+"/out/in.ndjson", `{"Straße":"A;\r\nB","Tag":"2026-01-31","Betrag":1.5}
+{"Straße":"C","Tag":"2026-02-01"}
 `)
 }
 
