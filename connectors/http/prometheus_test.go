@@ -34,8 +34,8 @@ var flattenCases = map[string]string{
 	success("scalar", `[1,"1","2"]`):              "error",
 	success("vector", `[{"metric":{}}]`):          "error",
 	success("vector", `[{"value":[1,"1"]}]`)[:60]: "error",
-	`{"hello":1}`: "error",
-	"<html>":      "error",
+	`{"hello":1}`:                                 "error",
+	"<html>":                                      "error",
 }
 
 func flattened(response string) ([]string, error) {

@@ -128,14 +128,14 @@ func TestPrograms(t *testing.T) {
 		`fromstream([[5e6], 1])`:                        "too long",
 		`3 | until(false; . * .)`:                       "too long",
 		`{v: ([limit(2; range(infinite))] | tojson)}`:   "[0,1]",
-		`error(.a)`:                      "the program raised an error",
-		`error({a})`:                     "the program raised an error",
-		`.a | halt_error`:                "the program raised an error",
-		`.a | tonumber`:                  "the program failed",
-		`.a + 1`:                         "the program failed: cannot add: string",
-		`.a.b`:                           "the program failed: expected an object but got: string",
-		`.a as $a | .a | test("(" + $a)`: "the program failed",
-		`.a as $a | format($a)`:          "the program failed",
+		`error(.a)`:                                     "the program raised an error",
+		`error({a})`:                                    "the program raised an error",
+		`.a | halt_error`:                               "the program raised an error",
+		`.a | tonumber`:                                 "the program failed",
+		`.a + 1`:                                        "the program failed: cannot add: string",
+		`.a.b`:                                          "the program failed: expected an object but got: string",
+		`.a as $a | .a | test("(" + $a)`:                "the program failed",
+		`.a as $a | format($a)`:                         "the program failed",
 	} {
 		got := decode(t, must(t, "JSON", "v STRING", "ON INGESTION '"+program+"'"), `{"a":"secret"}`)[0]
 		if got != want && !(got[0] == '!' && strings.Contains(got, want)) || strings.Contains(got, "secret") {

@@ -184,7 +184,8 @@ func (l *layout) draw(w *strings.Builder) {
 	}
 	for i, a := range l.arrows {
 		if a.text() != "" {
-			label := dagro.NodeLayout{X: l.Edges[i].X, Y: l.Edges[i].Y, Width: extent(a.text(), smallPitch) + 4, Height: lineHeight}
+			edge, width := l.Edges[i], extent(a.text(), smallPitch)+4
+			label := dagro.NodeLayout{X: edge.X, Y: edge.Y, Width: width, Height: lineHeight}
 			plate(w, label, "ground", 0, []string{a.text()})
 		}
 	}
