@@ -14,6 +14,7 @@ import (
 
 // OpenSink implements connector.Sinks.
 func (h *Host) OpenSink(_ context.Context, plan connector.SinkPlan, events connector.SinkEvents) (connector.SinkSession, error) {
+	plan.Client, plan.Options = maps.Clone(plan.Client), maps.Clone(plan.Options) // each restart reads them again
 	c, err := h.usable(plan.Kind, plan.Client, plan.Emitter)
 	if err != nil {
 		return nil, err

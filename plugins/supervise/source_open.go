@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"slices"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
@@ -21,6 +22,7 @@ import (
 func (h *Host) OpenSource(
 	ctx context.Context, plan connector.SourcePlan, events connector.SourceEvents,
 ) (connector.SourceSession, error) {
+	plan.Client, plan.Options = maps.Clone(plan.Client), maps.Clone(plan.Options) // each restart reads them again
 	c, err := h.usable(plan.Kind, plan.Client, plan.Ingestor)
 	if err != nil {
 		return nil, err
