@@ -202,6 +202,24 @@ func TestPipelinesReduceTheCapacity(t *testing.T) {
 	}
 }
 
+func TestTheHintFitsWhatHoldsTheMemory(t *testing.T) {
+	for _, c := range []struct {
+		pipelines, other int64
+		hint             string
+	}{{120, 10, "--state-memory"}, {10, 120, "pg_terminate_backend"}} {
+		synctest.Test(t, func(t *testing.T) {
+			n := NewNode(Config{HeapBytes: 400 * mib, Pipelines: func() int64 { return c.pipelines * mib }})
+			n.OpenSession(Client{User: "bob"}).Charge(c.other * mib)
+			err := <-reserveLater(t.Context(), openIn(n, "shop", 9), 130*mib)
+			list, _ := errors.AsType[fault.Diagnostics](err)
+			if len(list) != 1 || !strings.Contains(list[0].Hint, c.hint) ||
+				!strings.Contains(list[0].Message, "a connection in no database") {
+				t.Errorf("%+v: got %+v", c, list)
+			}
+		})
+	}
+}
+
 // Statements that grow in steps, and would each fit beside the first tier, all finish.
 func TestGrowingStatementsFinishWithinTheCapacity(t *testing.T) {
 	for seed := range uint64(20) {

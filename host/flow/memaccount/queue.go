@@ -310,8 +310,23 @@ func (n *Node) finish(w *waiter, err error) {
 func (n *Node) refuse(w *waiter, reason string) {
 	n.refused++
 	message := reason + "; the largest holders are " + n.largestHolders(w.account.session)
-	err := newError(message, "try again later, or end the largest holders with pg_terminate_backend(pid)")
+	err := newError(message, n.remedy(w.account.session))
 	n.finish(w, fault.Diagnostics{err[0].WithCause(Overloaded)})
+}
+
+// remedy returns the hint for a session that has found no memory. Ending other sessions is of little use
+// if pipelines hold more than all of them.
+func (n *Node) remedy(refused *session) string {
+	var others int64
+	for a := range n.sessions {
+		if a.session != refused {
+			others += a.held
+		}
+	}
+	if n.pipelineBytes() > others {
+		return "give the node more memory, or lower --state-memory, which pipelines keep filled"
+	}
+	return "try again later, or end the largest holders with pg_terminate_backend(pid)"
 }
 
 // largestHolders describes the three sessions that hold most. Unless reader is an administrator's session, it
@@ -325,6 +340,8 @@ func (n *Node) largestHolders(reader *session) string {
 		s := a.session
 		var who string
 		switch {
+		case s.database.name == "" && !reader.administrator: // such as an HTTP request that is still being read
+			who = "in no database"
 		case s.database != reader.database && !reader.administrator:
 			who = "of another database"
 		case s.client.User != reader.client.User && !reader.administrator:
