@@ -79,6 +79,7 @@ func TestStatementsAboutRolesRejectWhatTheyWouldIgnore(t *testing.T) {
 		"CREATE ROLE current_user":                   "reserved",
 		"CREATE USER ann WITH LOGIN PASSWORD 'x'":    "this option of CREATE USER",
 		"CREATE USER ann PASSWORD 'x' NOSUPERUSER":   "this option of CREATE USER",
+		"CREATE USER ann NOINHERIT":                  "this option of CREATE USER",
 		"DROP ROLE ann, bob":                         "a list of roles",
 		"DROP OWNED BY ann":                          "DROP OWNED is not supported",
 		"GRANT USAGE ON SEQUENCE s TO ann":           "SEQUENCE is not supported",

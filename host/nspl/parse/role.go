@@ -160,7 +160,8 @@ var creationPrivileges = []string{"CREATE", "TEMP", "TEMPORARY"}
 
 var unsupportedPrivileges = unsupportedPhrases{
 	{creationPrivileges, definitionsHint},
-	{[]string{"REFERENCES", "TRIGGER", "EXECUTE"}, "remove it; there is no such privilege"},
+	{[]string{"REFERENCES", "TRIGGER"}, "remove it; there is no such privilege"},
+	{[]string{"EXECUTE"}, functionGrantHint},
 	{[]string{"GRANT OPTION"}, "remove it; the privilege WRITE allows granting"},
 }
 
@@ -232,6 +233,9 @@ func (p *parser) grantOfPrivileges(start int, preposition string, s *ast.GrantPr
 		s.Privileges = allowed
 	case all:
 		p.unsupportedAt(written, "ALL on a "+string(s.On), "write "+allowed.String()+"; "+definitionsHint)
+	case s.Privileges&ident.Usage != 0 && s.On == ident.OnRelation:
+		p.refuse(fault.SyntaxUnexpected, written, "USAGE does not apply to a table or view",
+			"their privileges are "+allowed.String()+"; for a sequence, "+sequenceGrantHint)
 	case s.Privileges&^allowed != 0:
 		p.refuse(fault.SyntaxUnexpected, written, (s.Privileges&^allowed).String()+" does not apply to this object",
 			"its privileges are: "+allowed.String())

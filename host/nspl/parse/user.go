@@ -17,6 +17,7 @@ func parseCreateUser(p *parser, _ ast.Ident) created {
 // roleOptionWords are the first words of the options of PostgreSQL's CREATE USER, apart from PASSWORD.
 var roleOptionWords = append([]string{
 	"LOGIN", "NOLOGIN", "ENCRYPTED", "IN", "CONNECTION", "VALID", "SUPERUSER", "CREATEDB", "CREATEROLE", "REPLICATION",
+	"NOINHERIT", "BYPASSRLS",
 }, defaultRoleOptions...)
 
 // rejectRoleOption fails at an option of CREATE ROLE. Accepting it in CREATE USER would make an administrator of
