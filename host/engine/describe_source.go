@@ -12,7 +12,6 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/observe/describe"
-	"github.com/nervix-go/nervix/host/operator/connector"
 	"github.com/nervix-go/nervix/host/operator/runtime"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
@@ -63,7 +62,7 @@ func (in inspection) observeIngestor(ref ident.Ref, into *describe.Observation) 
 		seen.Position, seen.Files = nil, make([]describe.File, len(partitions))
 		for n, p := range partitions {
 			if len(p.Position) == 0 {
-				p.Position = make([]byte, connector.MaxPositionBytes) // every number is 0 before the first row
+				p.Position = make([]byte, 8*len(fields)) // every number is 0 before the first row
 			}
 			seen.Files[n] = describe.File{Path: p.Name, Position: storedPosition(p.Position, fields)}
 		}

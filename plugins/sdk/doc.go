@@ -30,8 +30,9 @@
 // # Sources
 //
 // Open seeks to just after the stored position. If the stored identity no longer matches the input,
-// it starts over and sets SourceOpened.Restarted. A position is up to 64 bytes of little-endian
-// int64 values. Validate it, because another version of the connector may have written it.
+// it starts over and sets SourceOpened.Restarted. A position has up to 65 KiB, and begins with the
+// little-endian int64 values that the descriptor names. Keep it short, because each row in flight has one.
+// Validate it, because another version of the connector may have written it.
 //
 // A [Definitive] error of the first Open fails START, so check credentials and names there. An
 // unbounded source has 8 s to open. Further features are optional:

@@ -97,7 +97,7 @@ func (c *sourceColumns) schema(index int, body *memory.Buffer) error {
 }
 
 // decode checks a batch; the result retains body.
-func (c *sourceColumns) decode(index int, body *memory.Buffer) (arrow.RecordBatch, error) {
+func (c *sourceColumns) decode(index int, body *memory.Buffer, upgrading func() bool) (arrow.RecordBatch, error) {
 	if index < 0 || index >= len(c.readers) || !c.seen[index] || body == nil {
 		return nil, errors.New("a batch of a schema that was not sent")
 	}
@@ -111,11 +111,12 @@ func (c *sourceColumns) decode(index int, body *memory.Buffer) (arrow.RecordBatc
 	if !ok || rows == 0 {
 		return nil, errors.New("a batch without rows")
 	}
-	offsets := positions.ValueOffsets()
+	offsets, longest := positions.ValueOffsets(), int32(0)
 	for i := range rows {
-		if offsets[i+1]-offsets[i] > connector.MaxPositionBytes {
-			return nil, fmt.Errorf("a position of %d bytes, the limit is %d", offsets[i+1]-offsets[i], connector.MaxPositionBytes)
-		}
+		longest = max(longest, offsets[i+1]-offsets[i])
+	}
+	if err := checkPositionSize(int(longest), upgrading); err != nil {
+		return nil, err
 	}
 	if rows*c.constantBytes > maxRepeatedBytes {
 		return nil, fmt.Errorf("a batch of %d rows with %d bytes of constant metadata each, the limit is %d in all", rows, c.constantBytes, maxRepeatedBytes)
@@ -195,4 +196,17 @@ func (c *sourceColumns) release() {
 		c.dropCached()
 		c.cachedLen = 0
 	}
+}
+
+// checkPositionSize rejects a position that the store cannot keep. During a rolling upgrade, that includes
+// one that a replica or the next owner could not read.
+func checkPositionSize(bytes int, upgrading func() bool) error {
+	switch {
+	case bytes > connector.MaxPositionBytes:
+		return fmt.Errorf("a position of %d bytes, the limit is %d", bytes, connector.MaxPositionBytes)
+	case bytes > connector.MaxReleasedPositionBytes && upgrading():
+		return fmt.Errorf("a position of %d bytes, the limit is %d until all nodes are upgraded",
+			bytes, connector.MaxReleasedPositionBytes)
+	}
+	return nil
 }

@@ -186,6 +186,9 @@ func (s *sourceSession) accept(reply *pluginv1.OpenSourceReply) (*sourceColumns,
 		})
 	}
 	partitions, err := checkPartitions(reply.GetPartitions())
+	for _, p := range partitions {
+		err = cmp.Or(err, checkPositionSize(len(p.Position), s.p.options.Upgrading))
+	}
 	switch {
 	case err != nil:
 	case !reply.GetExtended() && (terms.Polled || s.plan.Instances > 1):

@@ -320,7 +320,7 @@ func (s *sourceSession) receive(f frame) (ended bool) {
 			s.violated(err)
 		}
 	case wire.KindBatch:
-		batch, err := s.columns.decode(int(f.h.Count), f.body)
+		batch, err := s.columns.decode(int(f.h.Count), f.body, s.p.options.Upgrading)
 		if err != nil {
 			s.violated(err)
 			return false

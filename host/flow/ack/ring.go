@@ -2,14 +2,28 @@
 
 package ack
 
-import "github.com/nervix-go/nervix/internal/simd"
+import (
+	"bytes"
+	"cmp"
+	"slices"
+
+	"github.com/nervix-go/nervix/internal/simd"
+)
+
+const (
+	// maxInlineBytes is the longest position in ring.positions, where each delivery takes as much space
+	// as the longest.
+	maxInlineBytes = 128
+	// longLength is the delivery.length of a position in ring.long.
+	longLength = 255
+)
 
 // delivery is one source delivery of a window. It is eight bytes, because there may be a hundred thousand of them.
 type delivery struct {
 	pending int32
 	attempt uint16
 	state   state
-	length  uint8 // of its position
+	length  uint8 // of its position, or longLength
 }
 
 type state uint8
@@ -29,6 +43,19 @@ type ring struct {
 	items     []delivery // a power of two
 	positions []byte     // stride bytes an item
 	stride    int
+	long      []longPosition // in order of arrival
+}
+
+// longPosition is a position of more than maxInlineBytes.
+type longPosition struct {
+	arrival uint64
+	bytes   []byte
+}
+
+// findLong returns the index of the first entry of r.long that has not arrived before n.
+func (r *ring) findLong(n uint64) int {
+	i, _ := slices.BinarySearchFunc(r.long, n, func(p longPosition, n uint64) int { return cmp.Compare(p.arrival, n) })
+	return i
 }
 
 const firstItems = 256
@@ -46,12 +73,21 @@ func (r *ring) prefetch(n int) {
 }
 
 func (r *ring) position(n uint64) []byte {
+	if r.at(n).length == longLength {
+		return r.long[r.findLong(n)].bytes
+	}
 	at := int(n&uint64(len(r.items)-1)) * r.stride
 	return r.positions[at : at+int(r.at(n).length)]
 }
 
 // push appends a delivery and returns its arrival number.
 func (r *ring) push(position []byte) uint64 {
+	if len(position) > maxInlineBytes {
+		n := r.push(nil)
+		r.at(n).length = longLength
+		r.long = append(r.long, longPosition{n, bytes.Clone(position)})
+		return n
+	}
 	if r.len == len(r.items) || len(position) > r.stride {
 		r.grow(len(position), 1)
 	}
@@ -83,7 +119,7 @@ func (r *ring) pushRun(positions []byte, count int) uint64 {
 
 // grow doubles the ring until it has room for more, and widens the positions when one is longer than all before.
 func (r *ring) grow(length, more int) {
-	next := ring{base: r.base, len: r.len, stride: max(r.stride, length), items: r.items}
+	next := ring{base: r.base, len: r.len, stride: max(r.stride, length), long: r.long}
 	size := len(r.items)
 	for r.len+more > size {
 		size = max(firstItems, 2*size)
@@ -107,12 +143,15 @@ func (r *ring) grow(length, more int) {
 func (r *ring) drop(count int) {
 	r.base += uint64(count)
 	r.len -= count
+	dropped := r.findLong(r.base)
+	clear(r.long[:dropped])
+	r.long = r.long[dropped:]
 }
 
 // Shrink frees the memory of a window that is empty.
 func (w *Window) Shrink() {
 	if r := &w.ring; r.len == 0 && len(w.ended) == 0 {
-		r.items, r.positions = nil, nil
+		r.items, r.positions, r.long = nil, nil, nil
 	}
 }
 

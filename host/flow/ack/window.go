@@ -10,9 +10,6 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 )
 
-// MaxPositionBytes is the longest position a window keeps.
-const MaxPositionBytes = 64
-
 // BlockedAfter is the number of failed attempts on row errors after which the oldest delivery blocks its source.
 const BlockedAfter = 3
 
@@ -49,7 +46,7 @@ type Window struct {
 	given    []Abandonment
 	ended    []uint64 // arrival numbers for Ended
 	live     []*Part
-	last     [MaxPositionBytes]byte
+	last     []byte // the result of Advance
 
 	// unappliedParts counts the live parts that the epoch group holds. unapplied has the arrival
 	// numbers of the failed deliveries that the group needs again.
@@ -246,9 +243,9 @@ func (w *Window) Advance() (position []byte, count int) {
 	if count == 0 {
 		return nil, 0
 	}
-	n := copy(w.last[:], w.ring.position(w.ring.base+uint64(count)-1))
+	w.last = append(w.last[:0], w.ring.position(w.ring.base+uint64(count)-1)...)
 	w.ring.drop(count)
-	return w.last[:n], count
+	return w.last, count
 }
 
 // Durable frees the places of deliveries whose position has become durable.

@@ -67,7 +67,7 @@ func (mute) BlockFailed(*Block)  {}
 func (x *world) position(t *rapid.T) []byte {
 	x.next++
 	p := fmt.Appendf(nil, "%d-", x.next)
-	return append(p, bytes.Repeat([]byte{'p'}, rapid.IntRange(0, MaxPositionBytes-len(p)).Draw(t, "width"))...)
+	return append(p, bytes.Repeat([]byte{'p'}, rapid.IntRange(0, 2*maxInlineBytes).Draw(t, "width"))...)
 }
 
 func (x *world) check(t *rapid.T, d *slow) {

@@ -14,8 +14,12 @@ import (
 	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
-// MaxPositionBytes is the longest position of one delivery.
-const MaxPositionBytes = 64
+const (
+	// MaxPositionBytes is the longest position of one delivery. It holds a cursor of 64 KiB and a header.
+	MaxPositionBytes = 65 << 10
+	// MaxReleasedPositionBytes is the longest position that nodes of release 0.6 can read.
+	MaxReleasedPositionBytes = 64
+)
 
 // SourcePlan is everything a source needs, decided once per committed revision. It names no relay, branch or schedule.
 type SourcePlan struct {

@@ -26,6 +26,9 @@ const (
 	countedVersion = 2
 	// unfinishedFlag is recordHead.Unfinished in a stored record.
 	unfinishedFlag = 128
+	// longPosition is the stored length of a position that has at least so many bytes. The true length
+	// then precedes the position.
+	longPosition = math.MaxUint16
 )
 
 // cursor is the numbering of a partition after one of its payloads. Resuming at the same cursor
@@ -101,7 +104,10 @@ func (r *record) encode() []byte {
 		b = le.AppendUint64(b, n)
 	}
 	b = le.AppendUint32(b, r.At.Index)
-	b = le.AppendUint16(le.AppendUint16(b, uint16(len(r.position))), uint16(len(r.identity)))
+	b = le.AppendUint16(le.AppendUint16(b, uint16(min(len(r.position), longPosition))), uint16(len(r.identity)))
+	if len(r.position) >= longPosition {
+		b = le.AppendUint32(b, uint32(len(r.position)))
+	}
 	b = append(append(b, r.position...), r.identity...)
 	for _, a := range r.abandoned {
 		b = le.AppendUint64(le.AppendUint64(b, uint64(a.Stream)), a.Floor)
@@ -132,6 +138,12 @@ func decodeRecord(b []byte) (r record, err error) {
 		Furthest: int64(word(6)), Options: word(7), Codec: word(8), External: b[1]&1 != 0, Fragile: b[1]&2 != 0,
 	}
 	position, identity, rest := int(le.Uint16(b[head-4:])), int(le.Uint16(b[head-2:])), b[head:]
+	if position == longPosition {
+		if len(rest) < 4 || le.Uint32(rest) < longPosition {
+			return record{}, errRecord
+		}
+		position, rest = int(le.Uint32(rest)), rest[4:]
+	}
 	if len(rest) < position+identity || (len(rest)-position-identity)%16 != 0 {
 		return record{}, errRecord
 	}

@@ -356,6 +356,16 @@ func TestHubCombinesProducers(t *testing.T) {
 	}
 }
 
+func TestRecordKeepsLongPosition(t *testing.T) {
+	for _, size := range []int{longPosition - 1, longPosition, connector.MaxPositionBytes} {
+		r := record{position: bytes.Repeat([]byte{7}, size), identity: []byte("file")}
+		got, err := decodeRecord(r.encode())
+		if err != nil || !bytes.Equal(got.position, r.position) || string(got.identity) != "file" {
+			t.Errorf("a position of %d bytes came back with %d: %v", size, len(got.position), err)
+		}
+	}
+}
+
 func FuzzRecord(f *testing.F) {
 	full := record{
 		recordHead{1, 2, cursor{3, 4, 5, 6, -7, 9}, 8, 9, 10, true, true, true}, []byte("at"), []byte("file"), []abandonment{{11, 12}},

@@ -32,12 +32,12 @@ func (k PositionKey) id() ingestorID { return ingestorID{k.Domain, k.Ingestor, k
 
 // The limits that the connector protocol places on a position.
 const (
-	MaxPositionBytes = 64
+	MaxPositionBytes = 65 << 10
 	MaxIdentityBytes = 1 << 10
 )
 
-// MaxTrackingBytes limits Position.Tracking.
-const MaxTrackingBytes = 8 << 10
+// MaxTrackingBytes limits Position.Tracking, which can contain a second position.
+const MaxTrackingBytes = maxShortTrackingBytes + MaxPositionBytes
 
 // RestoredSequence is the Sequence of a position that was copied from a restore point. No ingestor counts
 // that far by itself.
@@ -233,31 +233,51 @@ func (p Position) clone() Position {
 	return p
 }
 
-// The versions of a position's value. The second is written only if there is tracking.
+// The versions of a position's value. Each value has the earliest version that can hold it, so that release
+// 0.6 reads all but the long ones.
 const (
-	plainPositionVersion = 1
-	positionValueVersion = 2
+	plainPositionVersion   = 1
+	trackedPositionVersion = 2
+	longPositionVersion    = 3
 )
+
+// The limits of the versions before longPositionVersion.
+const (
+	maxShortPositionBytes = 64
+	maxShortTrackingBytes = 8 << 10
+)
+
+// valueVersion returns the version of the value that encodes p.
+func (p Position) valueVersion() byte {
+	switch {
+	case len(p.Bytes) > maxShortPositionBytes || len(p.Tracking) > maxShortTrackingBytes:
+		return longPositionVersion
+	case len(p.Tracking) > 0:
+		return trackedPositionVersion
+	}
+	return plainPositionVersion
+}
 
 // encodePosition writes the value of docs/internals/formats/state.md.
 func encodePosition(p Position) []byte {
-	b := make([]byte, 0, 36+len(p.Identity)+len(p.Bytes)+len(p.Tracking))
-	b = append(b, plainPositionVersion)
-	if len(p.Tracking) > 0 {
-		b[0] = positionValueVersion
-	}
+	b := make([]byte, 0, 39+len(p.Identity)+len(p.Bytes)+len(p.Tracking))
+	b = append(b, p.valueVersion())
 	for _, n := range []uint64{p.Sequence, p.Settled, p.Rejected, p.Skipped} {
 		b = binary.LittleEndian.AppendUint64(b, n)
 	}
 	b = binary.LittleEndian.AppendUint16(b, uint16(len(p.Identity)))
-	b = append(b, byte(len(p.Bytes)))
+	if b[0] == longPositionVersion {
+		b = binary.LittleEndian.AppendUint32(b, uint32(len(p.Bytes)))
+	} else {
+		b = append(b, byte(len(p.Bytes)))
+	}
 	b = append(b, p.Identity...)
 	return append(append(b, p.Bytes...), p.Tracking...)
 }
 
 // decodePosition is the inverse of encodePosition. newer reports an unknown, later version.
 func decodePosition(b []byte) (p Position, newer, ok bool) {
-	if len(b) > 0 && b[0] > positionValueVersion {
+	if len(b) > 0 && b[0] > longPositionVersion {
 		return p, true, false
 	}
 	if len(b) < 36 || b[0] < plainPositionVersion {
@@ -266,12 +286,17 @@ func decodePosition(b []byte) (p Position, newer, ok bool) {
 	for i, to := range []*uint64{&p.Sequence, &p.Settled, &p.Rejected, &p.Skipped} {
 		*to = binary.LittleEndian.Uint64(b[1+8*i:])
 	}
-	identity, bytes := int(binary.LittleEndian.Uint16(b[33:])), int(b[35])
-	tracking := len(b) - (36 + identity + bytes)
-	if identity > MaxIdentityBytes || bytes > MaxPositionBytes || tracking < 0 || tracking > MaxTrackingBytes ||
-		(tracking > 0) != (b[0] == positionValueVersion) {
+	identity, bytes, rest := int(binary.LittleEndian.Uint16(b[33:])), int(b[35]), b[36:]
+	if b[0] == longPositionVersion && len(b) >= 39 {
+		bytes, rest = int(binary.LittleEndian.Uint32(b[35:])), b[39:]
+	}
+	tracking := len(rest) - identity - bytes
+	if identity > MaxIdentityBytes || bytes > MaxPositionBytes || tracking < 0 || tracking > MaxTrackingBytes {
 		return Position{}, false, false
 	}
-	p.Identity, p.Bytes, p.Tracking = b[36:36+identity], b[36+identity:][:bytes], b[len(b)-tracking:]
+	p.Identity, p.Bytes, p.Tracking = rest[:identity], rest[identity:][:bytes], rest[identity+bytes:]
+	if p.valueVersion() != b[0] {
+		return Position{}, false, false
+	}
 	return p.clone(), false, true
 }

@@ -134,6 +134,20 @@ func TestKeysAndValues(t *testing.T) {
 	})
 }
 
+func TestOnlyLongPositionsNeedVersion3(t *testing.T) {
+	for _, c := range []struct{ bytes, tracking, version int }{
+		{64, 0, 1}, {64, 8 << 10, 2}, {65, 0, 3}, {0, 8<<10 + 1, 3}, {MaxPositionBytes, MaxTrackingBytes, 3},
+	} {
+		bytes, tracking := strings.Repeat("p", c.bytes), strings.Repeat("t", c.tracking)
+		value := encodePosition(Position{Identity: []byte("id"), Bytes: []byte(bytes), Tracking: []byte(tracking)})
+		got, _, ok := decodePosition(value)
+		same := string(got.Identity) == "id" && string(got.Bytes) == bytes && string(got.Tracking) == tracking
+		if !ok || !same || int(value[0]) != c.version {
+			t.Errorf("%+v: version %d, decoded %v, same %v", c, value[0], ok, same)
+		}
+	}
+}
+
 func FuzzDecodePosition(f *testing.F) {
 	f.Add(key(1, 2, 3).bytes(), encodePosition(position(9)))
 	f.Fuzz(func(t *testing.T, k, v []byte) {
