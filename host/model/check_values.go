@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/nervix-go/nervix/host/codec/jsoncodec"
 	"github.com/nervix-go/nervix/host/expr"
 	"github.com/nervix-go/nervix/host/expr/construct"
 	"github.com/nervix-go/nervix/host/kernel/fault"
@@ -59,7 +60,7 @@ func (n *node) sinkValues(def *ast.CreateEmitter, plan *Emitter, terms *descript
 		field := n.computed(&c, v.Expr, want, plan)
 		switch t := field.Type; {
 		case n.r.failed:
-		case (t.Leaf() == types.Decimal || t.IsComposite()) && isPlugin(n.b.c.now.Client(def)):
+		case (t.Leaf() == types.Decimal || t.IsComposite()) && !n.sinkTakesNested():
 			field = n.valueAsText(&c, v.Expr, field, plan, "a plugin")
 		case t.Has(types.Time, types.Interval), t.Has(types.Date) && !n.sinkTakesDates():
 			field = n.valueAsText(&c, v.Expr, field, plan, n.sinkName())
@@ -86,13 +87,28 @@ func (n *node) sinkTakesDates() bool {
 	return !client.Plugin && client.Traits().Dates
 }
 
+// sinkTakesNested reports whether the connector takes decimals, lists, structs and maps as such.
+func (n *node) sinkTakesNested() bool {
+	client := n.b.c.now.Client(n.e.def)
+	return !isPlugin(client) || client.Traits().NestedValues
+}
+
 func isPlugin(client *ast.CreateClient) bool {
 	return client.Plugin || client.Type.Short().Descriptor == nil
 }
 
 // valueAsText compiles a value again as a STRING, for a receiver that lacks its type: the connector protocol
-// promises plugins no other types than they were built with. It rejects a nested value.
+// promises plugins no other types than they were built with. A nested value becomes JSON for a plugin,
+// and is otherwise rejected.
 func (n *node) valueAsText(c *Computed, e ast.Expr, field types.Field, plan *Emitter, receiver string) types.Field {
+	if field.Type.IsNested() && isPlugin(n.b.c.now.Client(n.e.def)) {
+		row := types.NewSchema("value", []types.Field{{Name: JSONField, Type: field.Type, Optional: true}})
+		c.JSON, _ = jsoncodec.BindSchema(row) // nil if JSON cannot hold the type
+	}
+	if c.JSON != nil {
+		field.Type = types.Of(types.String)
+		return field
+	}
 	if field.Type.IsNested() {
 		n.r.at(fault.StageCheck, fault.ConstructType, e.Where(),
 			c.Label+" is "+field.Type.String()+", which "+receiver+" cannot receive", "send its elements as separate values")

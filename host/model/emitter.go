@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/codec"
+	"github.com/nervix-go/nervix/host/codec/jsoncodec"
 	"github.com/nervix-go/nervix/host/expr"
 	"github.com/nervix-go/nervix/host/expr/construct"
 	"github.com/nervix-go/nervix/host/kernel/ident"
@@ -123,6 +124,9 @@ type Batch struct {
 type Computed struct {
 	// Program is nil for the literal NULL.
 	Program *expr.Program
+	// JSON, if not nil, makes the sink get the JSON text of each result. It encodes a row whose only
+	// field has the name JSONField.
+	JSON *jsoncodec.Plan
 	// Check, if not nil, validates each value, which is a STRING. Its errors do not quote the value.
 	Check func(string) error
 	// Operation, Index and Fields fill the error record of a row that fails. Label precedes the reason.
@@ -131,6 +135,9 @@ type Computed struct {
 	Fields    []string
 	Label     string
 }
+
+// JSONField names the field of Computed.JSON.
+const JSONField = "v"
 
 // Header is one call of write_header.
 type Header struct{ Name, Value Computed }

@@ -146,6 +146,9 @@ type Traits struct {
 	LowerCaseHeaders bool `json:"lower_case_headers,omitempty"`
 	// Dates means that the sink takes a DATE among its values. Other sinks get a DATETIME or text.
 	Dates bool `json:"dates,omitempty"`
+	// NestedValues means that the sink takes lists, structs, maps and decimals among its values as Arrow
+	// columns of those types. Other installed sinks get them as text, which is JSON for a nested value.
+	NestedValues bool `json:"nested_values,omitempty"`
 	// FlushMillis, if not 0, makes FLUSH EACH with that interval the default of emitters.
 	FlushMillis int `json:"flush_millis,omitempty"`
 	// PendingCopies means that a sink whose rejected changes are retried gets the option "copies": a JSON

@@ -60,7 +60,8 @@
 // Open repairs any partial write that a crash left. Publish reports a payload as delivered once it
 // is durable. A slow sink should return after a second with the outcomes so far. The sink itself
 // enforces the Window, AckTimeout and Pool of its [SinkRequest]. With Sink.AnyValues in the
-// descriptor, it receives Arrow columns in place of payloads, and a DECIMAL as a STRING.
+// descriptor, it receives Arrow columns in place of payloads. Lists, structs, maps and decimals are text,
+// unless it has the trait NestedValues.
 //
 // An attempt is cancelled after 60 s, or 5 s after a longer ACK TIMEOUT or timeout_ms. The process
 // is killed 15 s later.

@@ -93,7 +93,43 @@ func (v *evaluation) column(c *model.Computed, t types.Type) arrow.Array {
 			}
 		}
 	}
+	if c.JSON != nil {
+		defer result.Array.Release()
+		return v.jsonTexts(c, result.Array)
+	}
 	return result.Array
+}
+
+// jsonTexts returns the JSON of each value of a live row, and null for the other rows.
+func (v *evaluation) jsonTexts(c *model.Computed, values arrow.Array) arrow.Array {
+	rows := make([]int32, 0, values.Len())
+	for row := range values.Len() {
+		if v.isLive(row) && values.IsValid(row) {
+			rows = append(rows, int32(row))
+		}
+	}
+	record := array.NewRecordBatch(c.JSON.Schema().Arrow(), []arrow.Array{values}, int64(values.Len()))
+	defer record.Release()
+	encoded, err := c.JSON.NewEncoder().Encode(v.w.Alloc(), record, rows)
+	if err != nil {
+		for _, row := range rows {
+			v.fail(int(row), c, runtime.CodeValidation, c.Operation, c.Label+": "+err.Error())
+		}
+		return expr.Nulls(v.w.Alloc(), types.Of(types.String), values.Len())
+	}
+	defer encoded.Release()
+	for _, r := range encoded.Rejects {
+		v.fail(int(r.Row), c, runtime.CodeValidation, c.Operation, c.Label+": "+r.Text)
+	}
+	texts := array.NewStringBuilder(v.w.Alloc())
+	defer texts.Release()
+	for i, row := range encoded.Rows {
+		object := encoded.Payloads.Value(i)
+		texts.AppendNulls(int(row) - texts.Len())
+		texts.BinaryBuilder.Append(object[len(`{"`+model.JSONField+`":`) : len(object)-len("}")])
+	}
+	texts.AppendNulls(values.Len() - texts.Len())
+	return texts.NewArray()
 }
 
 // maxHeaderColumn keeps the offsets of the packed headers within an int32.
