@@ -4,10 +4,11 @@
 package main
 
 import (
+	"cmp"
 	"context"
-	"encoding/binary"
 	"fmt"
 	"io"
+	"strconv"
 
 	"github.com/nervix-go/nervix/connectors/file/fileconn"
 	"github.com/nervix-go/nervix/plugins/descriptor"
@@ -16,41 +17,27 @@ import (
 
 func main() {
 	c := fileconn.Connector() // keeps the kind `file`, its CONFIG and its sink
-	c.Descriptor.Source = &descriptor.Source{Options: c.Descriptor.Source.Options, Position: []string{"order"}, Finite: true}
-	c.Source = func() sdk.Source { return &orders{} }
-	sdk.Serve(c)
+	c.Descriptor.Source = &descriptor.Source{Options: c.Descriptor.Source.Options, Finite: true}
+	sdk.Serve(c.WithReader(sdk.ReplayDeterministic, func() sdk.Reader { return orders{} }))
 }
 
-// orders delivers the orders 1 to 5. A position is the number of an order.
-type orders struct{ last uint64 }
+// orders delivers the orders 1 to 5. A cursor is the number of the last order, as text.
+type orders struct{}
 
-// Open resumes after the stored position, which is empty on the first run.
-func (o *orders) Open(_ context.Context, r sdk.SourceRequest) (sdk.SourceOpened, error) {
-	if len(r.Position) == 8 {
-		o.last = binary.LittleEndian.Uint64(r.Position)
+func (orders) Open(context.Context, sdk.SourceRequest) error { return nil }
+func (orders) Close() error                                  { return nil }
+
+// Read continues after the cursor, which is empty on the first run.
+func (orders) Read(_ context.Context, cursor []byte, out *sdk.Output) error {
+	last, err := strconv.Atoi(cmp.Or(string(cursor), "0"))
+	if err != nil {
+		return err
 	}
-	return sdk.SourceOpened{}, nil
-}
-
-// Read adds rows until the batch is full. It returns io.EOF after the last row.
-func (o *orders) Read(_ context.Context, b *sdk.Batch) error {
-	for ; !b.Full(); o.last++ {
-		if o.last >= 5 {
-			return io.EOF
+	for n := last + 1; n <= 5; n++ {
+		out.Insert(fmt.Appendf(nil, `{"order":%d,"customer":"shop","amount":9.5}`, n))
+		if err := out.Checkpoint([]byte(strconv.Itoa(n))); err != nil {
+			return err
 		}
-		add(b, o.last+1)
 	}
-	return nil
-}
-
-// Reject redelivers a row that failed downstream.
-func (*orders) Reject(_ context.Context, position []byte, b *sdk.Batch) error {
-	add(b, binary.LittleEndian.Uint64(position))
-	return nil
-}
-
-func (*orders) Close() error { return nil }
-
-func add(b *sdk.Batch, n uint64) {
-	b.Append(fmt.Appendf(nil, `{"order":%d,"customer":"shop","amount":9.5}`, n), binary.LittleEndian.AppendUint64(nil, n))
+	return io.EOF
 }

@@ -65,6 +65,7 @@ func build(c *candidate, objects []ident.Ref) *Graph {
 	planned := b.g.Nodes
 	c.reuse.shareNodes(b.g)
 	b.each(ident.KindEmitter, b.warnOfDiscardedRows)
+	b.each(ident.KindView, b.warnOfInexactCounting)
 	b.each(ident.KindIndex, b.index)
 	for _, kind := range []ident.Kind{ident.KindTable, ident.KindView} {
 		b.each(kind, func(r *report, e *entry) { checkRetention(c, b.g, r, e) })

@@ -69,9 +69,13 @@ func (n *node) ingestorCodec(def *ast.CreateIngestor) *Codec {
 		return changes
 	}
 
+	// Under LOG the ingestor rejects each change that lacks a required column; see nullInvalidValues.
+	changes.Snapshots = flattened && table.Source.Form == "" && rows.NewDecoderFor != nil &&
+		ast.ErrorPolicyOf(table).Policy != ast.PolicyLog
 	extend := func(d codec.Decoder) codec.Decoder {
 		o := changecodec.UpsertOptions{
 			Tombstones: readsRecords(table), Flattened: flattened, Format: rows.Payloads, Columns: columns,
+			Snapshots: changes.Snapshots,
 		}
 		if flattened && rows.NewDecoderFor != nil {
 			o.Relaxed = rows.NewDecoderFor(types.NewSchema(schema.Name(), schema.Fields()[:rows.Schema.Len()]))

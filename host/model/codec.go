@@ -47,6 +47,8 @@ type Codec struct {
 	// Plain is set if this codec only adds Debezium's flattened deletes to another one. NewDecoderFor
 	// then takes a copy of that one's Schema.
 	Plain *Codec
+	// Snapshots means that it also decodes the bounds of a snapshot, and deletes that have only a key.
+	Snapshots bool
 	// Volatile means that a payload can be decoded to other rows when it is redelivered.
 	Volatile bool
 	// NewEncoder makes an encoder; nil when the codec cannot encode.

@@ -112,6 +112,36 @@ func (b *builder) warnOfDiscardedRows(r *report, e *entry) {
 	}
 }
 
+// warnOfInexactCounting warns about a view that counts the rows of an installed connector which does not
+// number them. The manual states that for each bundled one. A table with a key ignores repeated rows.
+func (b *builder) warnOfInexactCounting(r *report, e *entry) {
+	if e.origin == stored || b.c.installed == nil {
+		return
+	}
+	var above []ident.Ref
+	for part := range b.c.now.Parts(e.ref) {
+		if CountsRows(part.Kind) {
+			above = append(above, IngestorsAbove(b.c.now, part)...)
+		}
+	}
+	slices.SortFunc(above, catalog.CompareRefs)
+	for _, ref := range slices.Compact(above) {
+		ingestor := b.c.now.Find(ref)
+		client := b.c.now.Client(ingestor)
+		if client == nil || !isPlugin(client) || keyedOwner(b.c.now, ingestor) != nil {
+			continue
+		}
+		d, _ := b.c.currentDescriptor(client)
+		if d == nil || d.Builtin || d.Source == nil || d.Source.Sequence != "" {
+			continue
+		}
+		r.warn(fault.At(fault.StagePlan, fault.SQLAtLeastOnce, e.def.Head().Name.Span,
+			object(e.ref)+" can count a row twice after a failure, because connector "+d.Kind+" does not number its rows",
+			"read a table with a PRIMARY KEY, or a connector whose replay is deterministic"))
+		return
+	}
+}
+
 // forOwner restates a diagnostic of a generated definition for its table or view. It returns a nil report
 // for any other definition.
 func (r *report) forOwner(d fault.Diagnostic) (*report, fault.Diagnostic) {

@@ -33,3 +33,10 @@ const (
 
 // MaxSnapshots is the number of tables that a CaptureStatus can list.
 const MaxSnapshots = 1000
+
+// The payloads that enclose a snapshot. At its end, a table deletes the rows that were not written since its
+// beginning. A source may send them only if sdk.SourceRequest.Changes is set.
+const (
+	BeginSnapshot = "\xff\x00nervix begin snapshot"
+	EndSnapshot   = "\xff\x00nervix end snapshot"
+)

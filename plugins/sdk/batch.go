@@ -22,6 +22,7 @@ type Batch struct {
 	progress          []uint32           // rows that carry only a position
 	layouts           layouts
 	marks             transactionMarks
+	bounds            snapshotBounds
 	status            sourceStatus
 	targetBytes       int
 	targetRows        int

@@ -95,6 +95,9 @@ type SourceRequest struct {
 	// Ordered means that a record replaces the earlier ones with its key, in the order of delivery. A source
 	// whose partitions are files should then read them one after another, beginning with the earliest.
 	Ordered bool
+	// Changes means that the rows go to a table that deletes a key for a JSON object with "__deleted":true,
+	// and that accepts descriptor.BeginSnapshot and descriptor.EndSnapshot.
+	Changes bool
 	// Metadata names the metadata columns that the ingestor uses; see [Batch.Wants].
 	Metadata []string
 }
@@ -149,7 +152,7 @@ type SourceOpened struct {
 	AcceptsHandover bool
 }
 
-// Source reads the payloads of an ingestor from an external system.
+// Source reads the payloads of an ingestor from an external system. For most systems a [Reader] is enough.
 type Source interface {
 	// Open connects to the external system. ctx bounds only this call.
 	Open(ctx context.Context, r SourceRequest) (SourceOpened, error)

@@ -29,6 +29,9 @@
 //
 // # Sources
 //
+// Begin with a [Reader], which needs only a cursor and can delete rows. A [Source] gives full control over
+// batches, partitions, metadata and acknowledgements, and is the subject of the rest of this section.
+//
 // Open seeks to just after the stored position. If the stored identity no longer matches the input,
 // it starts over and sets SourceOpened.Restarted. A position has up to 65 KiB, and begins with the
 // little-endian int64 values that the descriptor names. Keep it short, because each row in flight has one.

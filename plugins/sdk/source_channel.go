@@ -138,12 +138,7 @@ func (c *sourceChannel) interruptLocked() {
 	}
 }
 
-func (c *sourceChannel) signal() {
-	select {
-	case c.wake <- struct{}{}:
-	default:
-	}
-}
+func (c *sourceChannel) signal() { wake(c.wake) }
 
 // reject queues a position. It does not wait, because the row may have to wait for credit.
 func (c *sourceChannel) reject(position []byte) {
@@ -294,6 +289,9 @@ func (c *sourceChannel) serve(r requests) error {
 func (c *sourceChannel) redeliver() error {
 	again := false
 	for position, ok := c.nextReject(); ok; position, ok = c.nextReject() {
+		if c.batch.bounds.owns(position) {
+			return errors.New("the first or last row of a snapshot has failed, so the source is opened again")
+		}
 		b, layout := c.batch, c.batch.layouts.current
 		b.layouts.current = nil
 		b.reset()
@@ -338,11 +336,13 @@ func (c *sourceChannel) beginRead() (context.Context, context.CancelFunc) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.mu.urgent || len(c.mu.rejects) > 0 || !c.mu.credit.Ready() || c.ctx.Err() != nil {
+	credit := c.mu.credit
+	credit.Rows -= c.batch.bounds.reserved()
+	if c.mu.urgent || len(c.mu.rejects) > 0 || !credit.Ready() || c.ctx.Err() != nil {
 		return nil, nil
 	}
 	c.batch.reset()
-	c.batch.rowLimit = int(min(int64(c.batch.targetRows), c.mu.credit.Rows))
+	c.batch.rowLimit = int(min(int64(c.batch.targetRows), credit.Rows))
 	ctx, cancel := context.WithCancel(c.ctx)
 	c.mu.interrupt = cancel
 	return ctx, cancel
@@ -351,7 +351,9 @@ func (c *sourceChannel) beginRead() (context.Context, context.CancelFunc) {
 func (c *sourceChannel) read(ctx context.Context, cancel context.CancelFunc) error {
 	var err error
 	if c.idle.wait(ctx) {
+		c.batch.bounds.reading = true
 		err = c.call(ctx, func(ctx context.Context) error { return c.source.Read(ctx, c.batch) })
+		c.batch.bounds.finishRead(c.batch)
 	}
 	interrupted, ended := ctx.Err() != nil, errors.Is(err, io.EOF)
 	cancel()

@@ -106,6 +106,7 @@ func (s *Server) OpenSource(ctx context.Context, r *pluginv1.OpenSourceRequest) 
 	}
 	batch := newBatch(d.Source.Metadata, omitted, batchBytes, batchRows)
 	batch.status = newStatus(r.GetExtended())
+	batch.bounds = newSnapshotBounds(d, request, opened, g.source)
 	c := newSourceChannel(s.ctx, s.conn, r.GetChannel(), g, batch)
 	c.terms, c.omitted, c.notices, c.upgrading = d.Source, omitted, notices, upgrading
 	if !s.add(r.GetChannel(), c) {
@@ -164,7 +165,7 @@ func sourceRequest(r *pluginv1.OpenSourceRequest, env Environment) SourceRequest
 		},
 		Start: Start{Seek: r.GetStartSeek()}, Verify: partitionsFromHost(r.GetVerify()),
 		Paths: r.GetPaths(), Metadata: r.GetMetadata(), HasRead: r.GetHasRead(),
-		History: partitionsFromHost(r.GetHistory()), Ordered: r.GetOrdered(),
+		History: partitionsFromHost(r.GetHistory()), Ordered: r.GetOrdered(), Changes: r.GetChanges(),
 	}
 	if s := r.GetShare(); s.GetSubtask() < s.GetSubtasks() {
 		request.Share = Share{int(s.GetSubtask()), int(s.GetSubtasks()), s.GetNumbersAbove()}

@@ -40,7 +40,15 @@ func (b *Batch) Continued() {
 //
 // The beginning takes effect before the rows of the batch, and the end after them. After each Open,
 // a source must report its unfinished snapshots again, at the latest with its first row.
+//
+// If a Replayable source starts without a position, or is Restarted with a Detail, and reports table 0
+// before its first row, then the end deletes all other keys; see SourceRequest.Changes. The SDK adds a row
+// for each bound. It does not do that for a source with Sequence, partitions, StoresPositions or a [Failer],
+// which can send descriptor.BeginSnapshot and descriptor.EndSnapshot itself.
 func (b *Batch) Loading(table int, running bool) {
+	if table == 0 {
+		b.bounds.noteLoading(b, running)
+	}
 	m, number := &b.marks, uint32(table)
 	m.loaded = slices.DeleteFunc(m.loaded, func(other uint32) bool { return other == number })
 	switch {

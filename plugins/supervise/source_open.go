@@ -129,7 +129,7 @@ func openSourceRequest(p *connector.SourcePlan) *pluginv1.OpenSourceRequest {
 		Framing: framing, Extended: true, Id: p.ID, Name: string(p.Ingestor.Name),
 		Format:   &pluginv1.Format{Name: f.Name, Framing: framing, Layout: f.Layout, Message: f.Message},
 		Instance: uint32(p.Instance), Instances: uint32(p.Instances), Mode: string(p.Mode), StartSeek: p.Start.Seek,
-		Paths: p.Paths,
+		Paths: p.Paths, Changes: p.Changes,
 		Quiesce: &pluginv1.Quiesce{
 			Mode: string(q.Mode), RetryAfter: int64(q.RetryAfter), BufferBytes: q.BufferBytes, DropOldest: q.DropOldest,
 		},

@@ -154,7 +154,11 @@ func (s *source) checkPosition(context.Context) error {
 		if len(seen) >= fedRecords {
 			break
 		}
-		if slices.ContainsFunc(d.records, func(n int) bool { return s.acked[n] }) {
+		redelivered := slices.ContainsFunc(d.records, func(n int) bool { return s.acked[n] })
+		if redelivered && s.resumesAtCheckpoint() {
+			return notApplicable("the source resumes at its last checkpoint, and does not number its records")
+		}
+		if redelivered {
 			return fmt.Errorf("record %d was redelivered", d.records[0])
 		}
 		for _, n := range d.records {
@@ -162,6 +166,13 @@ func (s *source) checkPosition(context.Context) error {
 		}
 	}
 	return nil
+}
+
+// resumesAtCheckpoint reports whether the source keeps its place in a partition without a name, and has no
+// numbers by which to skip the records after that place. An sdk.Reader with ReplayVaries is such a source.
+func (s *source) resumesAtCheckpoint() bool {
+	unnamed := func(p connector.Partition) bool { return p.Name == "" }
+	return s.descriptor.Source.Sequence == "" && slices.ContainsFunc(s.status.Partitions, unnamed)
 }
 
 func (s *source) checkCrash(ctx context.Context) error {

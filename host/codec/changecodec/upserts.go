@@ -16,6 +16,7 @@ import (
 	"github.com/nervix-go/nervix/host/codec/jsontext"
 	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
 
@@ -35,6 +36,8 @@ func Schema(rows *types.Schema) *types.Schema {
 type UpsertOptions struct {
 	// Tombstones means that the source has record keys, and sends bundled.Tombstone.
 	Tombstones bool
+	// Snapshots means that the source may send descriptor.BeginSnapshot and descriptor.EndSnapshot.
+	Snapshots bool
 	// Flattened means that a row with one of DeleteMarkers can be a delete. Format is then JSON or Avro.
 	Flattened bool
 	Format    codec.Format
@@ -99,10 +102,10 @@ func (u *upserts) Decode(mem memory.Allocator, payloads *array.Binary, rows []in
 	if rows == nil {
 		rows = jsontext.AllRows(payloads.Len())
 	}
-	isTombstone := func(row int32) bool { return u.Tombstones && string(payloads.Value(int(row))) == bundled.Tombstone }
+	isMarker := func(row int32) bool { return u.markerOp(payloads.Value(int(row))) != 0 }
 	records := rows
-	if u.Tombstones {
-		records = slices.DeleteFunc(slices.Clone(rows), isTombstone)
+	if (u.Tombstones || u.Snapshots) && slices.ContainsFunc(rows, isMarker) {
+		records = slices.DeleteFunc(slices.Clone(rows), isMarker)
 	}
 	var deletes map[int32]bool
 	if u.Flattened {
@@ -131,7 +134,7 @@ func (u *upserts) Decode(mem memory.Allocator, payloads *array.Binary, rows []in
 		out.Rejects = slices.DeleteFunc(out.Rejects, ofDelete)
 	}
 
-	// picks has the index of each change among the decoded rows, or for a tombstone that of a null row after them.
+	// picks has the index of each change among the decoded rows, or for a marker that of a null row after them.
 	picks := make([]int32, 0, len(rows))
 	ops := array.NewInt64Builder(mem)
 	defer ops.Release()
@@ -150,7 +153,11 @@ func (u *upserts) Decode(mem memory.Allocator, payloads *array.Binary, rows []in
 		for ; next < decoded.Len() && decoded.Rows[next] == row; next++ {
 			add(row, next, op)
 		}
-		if next == first && (isTombstone(row) || op == bundled.OpDelete && u.Tombstones) {
+		switch {
+		case next > first:
+		case isMarker(row):
+			add(row, decoded.Len(), u.markerOp(payloads.Value(int(row))))
+		case op == bundled.OpDelete && u.Tombstones:
 			add(row, decoded.Len(), bundled.OpTombstone)
 		}
 	}
@@ -170,6 +177,19 @@ func (u *upserts) Decode(mem memory.Allocator, payloads *array.Binary, rows []in
 	out.Columns = append(out.Columns, ops.NewArray(), batch.Nulls(arrow.BinaryTypes.String, len(picks), mem))
 	u.omitPlaceholders(mem, &out)
 	return out, nil
+}
+
+// markerOp returns the operation of a marker, which is a payload without a row. It returns 0 for others.
+func (u *upserts) markerOp(payload []byte) int64 {
+	switch {
+	case u.Tombstones && string(payload) == bundled.Tombstone:
+		return bundled.OpTombstone
+	case u.Snapshots && string(payload) == descriptor.BeginSnapshot:
+		return bundled.OpBeginSnapshot
+	case u.Snapshots && string(payload) == descriptor.EndSnapshot:
+		return bundled.OpEndSnapshot
+	}
+	return 0
 }
 
 // withNulls returns all rows of a column, and a null wherever picks has its length.

@@ -59,7 +59,7 @@ func sqlCodes() []Entry {
 			"copy such values with INSERT .. SELECT, or with BACKUP and RESTORE"},
 		{SQLMissingColumn, ClassUser, RetryNever, "A warning: a query has read a file that lacks a column of its table.",
 			"check the spelling of the column, or create the table with LIKE SOURCE"},
-		{SQLAtLeastOnce, ClassUser, RetryNever, "A warning of release 0.5: a table function can get a row twice.",
-			"upgrade, and create the view again"},
+		{SQLAtLeastOnce, ClassUser, RetryNever, "A warning: a view can count a row twice after a failure.",
+			"read a table with a PRIMARY KEY, or a source that numbers its rows"},
 	}
 }

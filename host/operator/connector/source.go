@@ -50,6 +50,8 @@ type SourcePlan struct {
 	Handover *Handover
 	// Ordered means that the rows go to a table with a key, in which a later one replaces an earlier one.
 	Ordered bool
+	// Changes means that such a table also applies deletes and the bounds of snapshots; see package changecodec.
+	Changes bool
 	// HasRead means that the ingestor has delivered rows in an earlier run.
 	HasRead bool
 	// History, if not nil, returns what was read earlier of a table that this ingestor reads again.

@@ -213,6 +213,7 @@ func (i *instance) sourcePlan(identity, position []byte) connector.SourcePlan {
 		CreditBatches: creditBatches, CreditBytes: creditBytes,
 		CreditRows: initial.rows.limit, MaxCreditRows: initial.maxRows, Lease: i.config.Lease,
 		Paths: pathsOf(p), HasRead: i.config.HasRead, History: i.config.History, Ordered: feedsKeyedTable(p),
+		Changes: p.Codec.Snapshots,
 	}
 }
 

@@ -373,7 +373,9 @@ type OpenSourceRequest struct {
 	// If the ingestor replays a table for a view: what was read before. Missing input is a gap.
 	History []*Partition `protobuf:"bytes,39,rep,name=history,proto3" json:"history,omitempty"`
 	// A later record replaces an earlier one, so files must be read one after another.
-	Ordered       bool `protobuf:"varint,40,opt,name=ordered,proto3" json:"ordered,omitempty"`
+	Ordered bool `protobuf:"varint,40,opt,name=ordered,proto3" json:"ordered,omitempty"`
+	// The rows go to a table that also applies deletes and the bounds of snapshots.
+	Changes       bool `protobuf:"varint,41,opt,name=changes,proto3" json:"changes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -607,6 +609,13 @@ func (x *OpenSourceRequest) GetHistory() []*Partition {
 func (x *OpenSourceRequest) GetOrdered() bool {
 	if x != nil {
 		return x.Ordered
+	}
+	return false
+}
+
+func (x *OpenSourceRequest) GetChanges() bool {
+	if x != nil {
+		return x.Changes
 	}
 	return false
 }
@@ -2870,7 +2879,7 @@ const file_connector_proto_rawDesc = "" +
 	"definitive\x18\x02 \x01(\bR\n" +
 	"definitive\x12\x10\n" +
 	"\x03gap\x18\x03 \x01(\tR\x03gap\x12%\n" +
-	"\x0emissing_target\x18\x04 \x01(\bR\rmissingTarget\"\xb0\t\n" +
+	"\x0emissing_target\x18\x04 \x01(\bR\rmissingTarget\"\xca\t\n" +
 	"\x11OpenSourceRequest\x12\x18\n" +
 	"\achannel\x18\x01 \x01(\rR\achannel\x12G\n" +
 	"\x06client\x18\x02 \x03(\v2/.nervix.plugin.v1.OpenSourceRequest.ClientEntryR\x06client\x12J\n" +
@@ -2905,7 +2914,8 @@ const file_connector_proto_rawDesc = "" +
 	"\tupgrading\x18% \x01(\bR\tupgrading\x12\x19\n" +
 	"\bhas_read\x18& \x01(\bR\ahasRead\x125\n" +
 	"\ahistory\x18' \x03(\v2\x1b.nervix.plugin.v1.PartitionR\ahistory\x12\x18\n" +
-	"\aordered\x18( \x01(\bR\aordered\x1a9\n" +
+	"\aordered\x18( \x01(\bR\aordered\x12\x18\n" +
+	"\achanges\x18) \x01(\bR\achanges\x1a9\n" +
 	"\vClientEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +

@@ -12,7 +12,7 @@ import (
 	"github.com/nervix-go/nervix/test/kit/nodes"
 )
 
-// TestFirstConnector runs the connector that docs/how-to/write-a-connector.md begins with. It has no metadata.
+// TestFirstConnector runs the connector that docs/how-to/write-a-connector.md begins with. It has no line numbers.
 func TestFirstConnector(t *testing.T) {
 	_, code, _ := strings.Cut(string(nodes.ReadFile(t, examples+"orders/main.go")), "\n)\n\n")
 	if code == "" || !strings.Contains(string(nodes.ReadFile(t, "../../../docs/how-to/write-a-connector.md")), code) {

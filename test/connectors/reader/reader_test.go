@@ -1,0 +1,160 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package reader
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/nervix-go/nervix/test/kit/nodes"
+	"github.com/nervix-go/nervix/test/kit/pgclient"
+)
+
+func TestMain(m *testing.M) { nodes.Main(m) }
+
+// fixture is a node with the client c, whose connector follows file.
+type fixture struct {
+	*pgclient.Conn
+	t    *testing.T
+	node *nodes.Node
+	file string
+}
+
+// install returns a new directory with the connector of a kind.
+func install(t *testing.T, program, kind string) (dir string) {
+	dir = t.TempDir()
+	installed := filepath.Join(dir, kind)
+	nodes.NoError(t, os.Link(program, installed))
+	nodes.WriteFile(t, installed+".json", nodes.Must(exec.Command(installed, "--descriptor").Output()))
+	return dir
+}
+
+func start(t *testing.T, program, kind string) *fixture {
+	f := &fixture{t: t, file: filepath.Join(t.TempDir(), "journal")}
+	nodes.WriteFile(t, f.file, nil)
+	f.node = nodes.Start(t, nodes.Options{Flags: []string{"--connectors", install(t, program, kind)}})
+	f.Conn = pgclient.CreateDatabase(t, f.node, "shop")
+	f.Run("CREATE CLIENT c TYPE PLUGIN '" + kind + "'")
+	return f
+}
+
+func (f *fixture) createTable(name, columns string) {
+	f.Run(fmt.Sprintf("CREATE TABLE %s (%s) FROM PLUGIN c OPTIONS {'file' = '%s'} DECODE JSON", name, columns, f.file))
+}
+
+// warnsOfRepeats runs a statement, and reports whether it warns that rows can count twice.
+func (f *fixture) warnsOfRepeats(sql string) (warns bool) {
+	config := nodes.Must(pgx.ParseConfig(pgclient.URL(f.node, "shop")))
+	config.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) {
+		warns = warns || strings.Contains(n.Message, "can count a row twice")
+	}
+	conn := nodes.Must(pgx.ConnectConfig(f.t.Context(), config))
+	defer conn.Close(f.t.Context())
+	_, err := conn.PgConn().Exec(f.t.Context(), sql).ReadAll()
+	nodes.NoError(f.t, err)
+	return warns
+}
+
+func (f *fixture) write(lines ...string) {
+	nodes.AppendFile(f.t, f.file, strings.Join(lines, "\n")+"\n")
+}
+
+func (f *fixture) await(sql, want string) {
+	f.t.Helper()
+	nodes.Eventually(f.t, sql+" gives "+want, func() bool {
+		got, _ := f.Try(sql)
+		return got == want
+	})
+}
+
+func (f *fixture) crash() {
+	f.node.Kill()
+	f.node = f.node.Restart()
+	f.Conn = pgclient.Connect(f.t, pgclient.URL(f.node, "shop"))
+}
+
+func TestReader(t *testing.T) {
+	program := filepath.Join(t.TempDir(), "journal")
+	if out, err := exec.Command("go", "build", "-o", program, "./testdata/journal").CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	for _, kind := range []string{"log", "varying"} {
+		t.Run("changes/"+kind, func(t *testing.T) { appliesChanges(t, start(t, program, kind)) })
+	}
+	for kind, arrowType := range map[string]string{"log": "struct", "varying": "utf8"} {
+		t.Run("nested/"+kind, func(t *testing.T) { sendsNested(t, start(t, program, kind), arrowType) })
+	}
+	for kind, holding := range map[string]int{"log": 6, "varying": 5} {
+		t.Run("verify/"+kind, func(t *testing.T) {
+			dir := install(t, program, kind)
+			file := filepath.Join(dir, "journal")
+			nodes.WriteFile(t, file, nil)
+			config := map[string]any{"kind": kind, "source": map[string]string{"file": file}, "feed": "cat >> " + file}
+			nodes.VerifyConnector(t, dir, filepath.Join(dir, kind), config, holding)
+		})
+	}
+	t.Run("counts once", func(t *testing.T) { countsOnce(t, start(t, program, "log")) })
+	t.Run("warns", func(t *testing.T) {
+		f := start(t, program, "varying")
+		f.createTable("t", "id BIGINT")
+		nodes.Equal(t, f.warnsOfRepeats("CREATE VIEW n AS SELECT count(*) FROM t"), true)
+		nodes.Equal(t, f.warnsOfRepeats("CREATE VIEW large AS SELECT id FROM t WHERE id > 9"), false)
+	})
+}
+
+func appliesChanges(t *testing.T, f *fixture) {
+	const names = "SELECT string_agg(name, '' ORDER BY id) FROM t"
+	f.createTable("t", "id BIGINT PRIMARY KEY, name TEXT NOT NULL")
+	nodes.Equal(t, f.warnsOfRepeats("CREATE VIEW n AS SELECT count(*) FROM t"), false)
+	f.write("begin", `{"id":1,"name":"a"}`, `{"id":2,"name":"b"}`, `{"id":3,"name":"c"}`, "end")
+	f.await(names, "abc")
+	f.write(`-{"id":1}`, `{"id":2,"name":"B"}`, `{"id":4,"name":"d"}`)
+	f.await(names, "Bcd")
+
+	f.write("begin", `{"id":2,"name":"B"}`)
+	f.crash()
+	f.write(`{"id":5,"name":"e"}`, "end")
+	f.await(names, "Be")
+	f.await("SELECT * FROM n", "2")
+	f.write("begin", "end")
+	f.await("SELECT * FROM n", "0")
+}
+
+func countsOnce(t *testing.T, f *fixture) {
+	const rowsPerRound = 50_000
+	f.createTable("t", "id BIGINT")
+	nodes.Equal(t, f.warnsOfRepeats("CREATE VIEW n AS SELECT count(*) AS total, max(id) AS top FROM t"), false)
+	rows := 0
+	for range 3 {
+		var lines []string
+		for range rowsPerRound {
+			rows++
+			lines = append(lines, fmt.Sprintf(`{"id":%d}`, rows))
+		}
+		f.write(lines...)
+		f.await(fmt.Sprintf("SELECT top > %d FROM n", rows-rowsPerRound), "t")
+		f.crash()
+	}
+	f.await("SELECT top FROM n", fmt.Sprint(rows))
+	f.await("SELECT total FROM n", fmt.Sprint(rows))
+}
+
+func sendsNested(t *testing.T, f *fixture, arrowType string) {
+	written := filepath.Join(t.TempDir(), "out")
+	nodes.WriteFile(t, written, nil)
+	f.createTable("t", "v STRUCT(tags VARCHAR[])")
+	f.Run("CREATE EMITTER e FROM t TO PLUGIN c OPTIONS {'file' = '" + written + "'}")
+	f.write(`{"v":null}`, `{"v":{"tags":["red",null]}}`, `{"v":null}`)
+	nodes.Eventually(t, "the sink has three rows", func() bool {
+		return strings.Count(string(nodes.ReadFile(t, written)), "\n") >= 3
+	})
+	nodes.Contains(t, string(nodes.ReadFile(t, written)),
+		fmt.Sprintf("%[1]s (null)\n%[1]s {\"tags\":[\"red\",null]}\n%[1]s (null)\n", arrowType))
+}
