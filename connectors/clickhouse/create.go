@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"regexp"
 	"slices"
 	"strconv"
@@ -142,11 +143,27 @@ func (s *sink) createStatement(layout tableLayout) string {
 
 const definePrefix = "CREATE IF MISSING: "
 
+// reservedNamesSetting allows a column to have the name of a virtual one, such as _part. Release 26.12 needs it,
+// and 26.9 does not know it.
+const reservedNamesSetting = "allow_reserved_column_names"
+
 // define runs a DDL statement. It has no values, so its error includes the server's message.
-//
-// In a Replicated database, the response has a row for each host, which an error can follow.
 func (s *sink) define(ctx context.Context, statement string) error {
-	result, err := s.client.post(ctx, []byte(statement), nil)
+	refusal := s.defineWith(ctx, statement, nil)
+	if !isException(refusal, "ILLEGAL_COLUMN") {
+		return refusal
+	}
+	err := s.defineWith(ctx, statement, url.Values{reservedNamesSetting: {"1"}})
+	if isException(err, "UNKNOWN_SETTING", "SETTING_CONSTRAINT_VIOLATION") {
+		return refusal
+	}
+	return err
+}
+
+// defineWith is one attempt of define. In a Replicated database, the response has a row for each host, which an
+// error can follow.
+func (s *sink) defineWith(ctx context.Context, statement string, settings url.Values) error {
+	result, err := s.client.post(ctx, []byte(statement), settings)
 	if e := parseException(http.StatusOK, result); e.name != "" {
 		err = e
 	}
