@@ -40,11 +40,9 @@ type topology struct {
 	internal region.Relays
 
 	byRef map[ident.Ref][]*component // the subtasks of each operator; set by index
-	// ordered caches upstreamFirst, which most topologies of a busy catalog never need.
-	ordered struct {
-		sync.Once
-		components []*component
-	}
+	// ordered computes upstreamFirst once, because most topologies of a busy catalog never need it. It is
+	// set by index, and nil for an empty topology.
+	ordered func() []*component
 }
 
 // topologyChange lists what two consecutive topologies do not share.
@@ -87,12 +85,15 @@ func (t *topology) index(previous *topology, replaced, changed []*component) {
 	for _, c := range changed {
 		t.byRef[c.ref] = append(t.byRef[c.ref], c)
 	}
+	t.ordered = sync.OnceValue(func() []*component { return t.running(t.whole.UpstreamFirst) })
 }
 
 // upstreamFirst returns the components so that each follows those that feed it. The result is shared.
 func (t *topology) upstreamFirst() []*component {
-	t.ordered.Do(func() { t.ordered.components = t.running(t.whole.UpstreamFirst) })
-	return t.ordered.components
+	if t.ordered == nil {
+		return nil
+	}
+	return t.ordered()
 }
 
 // find returns the component that runs a subtask, or nil.
