@@ -185,6 +185,26 @@ func hasAllHomes(t *topology) bool {
 	return count == 0
 }
 
+// writersPrecedeReaders reports whether each operator is in a later stage than all that write to its inputs.
+func writersPrecedeReaders(whole *outline.Outline) bool {
+	stageOf := make(map[*model.Node]int)
+	for stage, plans := range whole.Stages {
+		for _, plan := range plans {
+			stageOf[plan] = stage
+		}
+	}
+	for _, reader := range whole.Plans {
+		for _, relay := range outline.InputsOf(reader) {
+			for _, writer := range whole.Writers[relay] {
+				if stageOf[writer] >= stageOf[reader] {
+					return false
+				}
+			}
+		}
+	}
+	return true
+}
+
 // A node that has followed each change must agree with one that starts from the final definitions.
 func TestChangedTopologyEqualsANewOne(t *testing.T) {
 	bubble(t, func(n *node) {
@@ -241,6 +261,7 @@ func (n *node) checkTopology(statement string) {
 	expect("the revision", current.domain.Model, n.state.Domains[nodetest.Domain].Model)
 	expect("the outline", whole, outline.Empty().Next(current.graph, current.domain))
 	expect("the order", slices.Equal(whole.UpstreamFirst, whole.Upstream(whole.Plans)), true)
+	expect("the order of stages", writersPrecedeReaders(whole), true)
 	expect("the number of operators", len(current.byRef), len(whole.Plans))
 	expect("the number of buffers", len(current.relays), len(current.graph.Relays))
 	expect("the list of components", slices.Equal(current.components, current.running(whole.Plans)), true)

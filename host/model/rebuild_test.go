@@ -133,6 +133,43 @@ func TestRebuildAfterRandomChanges(t *testing.T) {
 	}
 }
 
+// A window gets its peers from the join downstream. Rebuild plans windows again after any change, so it must
+// also analyze a join whose plan it shares.
+func TestRebuildKeepsThePeersOfJoinedWindows(t *testing.T) {
+	const side = `
+		CREATE TABLE # (k BIGINT, ts TIMESTAMP, WATERMARK FOR ts AS ts) FROM FILE '#.json' FOLLOW DECODE JSON;
+		CREATE VIEW hourly_# AS SELECT window_start, window_end, count(*) AS n
+			FROM TUMBLE(#, ts, INTERVAL '1' HOUR) GROUP BY 1, 2;`
+	const join = `CREATE VIEW joined AS SELECT a.n FROM hourly_a a LEFT JOIN hourly_b b
+		ON a.window_start = b.window_start AND a.window_end = b.window_end`
+
+	graph, _ := model.Build("farm", nil)
+	for _, step := range []struct {
+		change    string
+		wantPeers bool
+	}{
+		{strings.ReplaceAll(side, "#", "a") + strings.ReplaceAll(side, "#", "b"), false},
+		{join, true},
+		{"CREATE TABLE unrelated (k BIGINT PRIMARY KEY)", true},
+		{"DROP VIEW joined", false},
+	} {
+		c := changeRunning(t, graph.Catalog(), step.change)
+		graph = rebuildAfter(t, graph, c)
+		graph.CacheFeeds()
+		want, _ := model.Build("farm", slices.Collect(c.Catalog.All()))
+		if !reflect.DeepEqual(graph.Feeds(), want.Feeds()) {
+			t.Errorf("%s: the feeds differ", step.change)
+		}
+		hasPeers := false
+		for _, feed := range graph.Feeds() {
+			hasPeers = hasPeers || len(feed.Peers) > 0
+		}
+		if hasPeers != step.wantPeers {
+			t.Errorf("%s: some feed has peers: %v, want %v", step.change, hasPeers, step.wantPeers)
+		}
+	}
+}
+
 // checkTraits compares the indexes of a catalog with a scan of its definitions.
 func checkTraits(t *testing.T, change string, c catalog.Catalog) {
 	t.Helper()

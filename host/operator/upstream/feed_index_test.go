@@ -61,3 +61,20 @@ func TestChangedFeedIndexEqualsANewOne(t *testing.T) {
 		}
 	}
 }
+
+func TestSharedFeedKeepsItsRemoteProducers(t *testing.T) {
+	producer := ident.Task{Ref: ident.Ref{Name: "producer"}}
+	feeds := Feeds{
+		ByOperator: map[ident.Ref]*model.Feed{{Name: "reader"}: {Producers: []ident.Ref{producer.Ref}}},
+		Tasks:      func(ref ident.Ref) []ident.Task { return []ident.Task{{Ref: ref}} },
+		Local:      func(task ident.Task) bool { return task != producer },
+		SameTasks:  true,
+	}
+	var hub Hub
+	for graph := range 2 {
+		hub.SetFeeds(feeds)
+		if got := hub.Remotes(); !slices.Equal(got, []ident.Task{producer}) {
+			t.Errorf("graph %d has the remote producers %v, want only %v", graph, got, producer)
+		}
+	}
+}

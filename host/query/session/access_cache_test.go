@@ -78,3 +78,21 @@ func TestAccessCacheAgreesWithTheState(t *testing.T) {
 		}
 	}
 }
+
+func TestAnySinglePrivilegeAllowsConnecting(t *testing.T) {
+	for _, privilege := range []ident.Privileges{ident.Select, ident.Insert, ident.Update, ident.Delete, ident.Truncate} {
+		d := &registry.Domain{Name: "x"}
+		d.Grants = d.Grants.With(ident.GrantChange{Grant: ident.Grant{
+			Securable: ident.Securable{Kind: ident.OnRelation, Name: "t"}, Role: "a", Privileges: privilege,
+		}})
+		state := &registry.State{
+			Users:   map[ident.Name]registry.User{"a": {Name: "a", Restricted: true}},
+			Domains: map[ident.Domain]*registry.Domain{d.Name: d},
+		}
+		var cache accessCache
+		want := roleAccess{rights: ident.RightConnect, hasGrant: true}
+		if got := cache.access(state, "a", d.Name); got != want {
+			t.Errorf("a role with only %s has %+v, want %+v", privilege, got, want)
+		}
+	}
+}

@@ -5,6 +5,7 @@ package state
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -293,6 +294,19 @@ func TestTrafficLivesWithItsDomain(t *testing.T) {
 	defer mustClose(t, s)
 	if got := s.GetTraffic(ident.ShardID{Domain: "shop"}); len(got) != 2 || got[1] != someTraffic || s.GetTraffic(ident.ShardID{Domain: "gone"}) != nil || s.Format() != 2 {
 		t.Errorf("format %d has %v and %v", s.Format(), got, s.GetTraffic(ident.ShardID{Domain: "gone"}))
+	}
+}
+
+// decodeTraffic uses binary.Decode, so this also compares the encoder with the layout of trafficNumbers.
+func TestTrafficEncodingKeepsEveryField(t *testing.T) {
+	want := []Traffic{
+		{Edge{"JUNCTION", "j", "r", 1 << 40, true, 1 << 20}, 1 << 50, Rates{true, 1, 2, 3}, Rates{true, 4, 5, 6}},
+		{Edge{"EMITTER", "e", "q", 7, false, 0}, 8, Rates{}, Rates{true, 0.5, 0.25, 0.125}},
+	}
+	encoded, err := encodeTraffic(want)
+	require.NoError(t, err)
+	if got, ok := decodeTraffic(encoded); !ok || !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
 	}
 }
 
