@@ -44,6 +44,7 @@ func appendImage(dst []byte, store ImageStore, globals []string) []byte {
 	for ; len(memory) > 0; memory = memory[imageBlockBytes:] {
 		var encoded []byte
 		if block := memory[:imageBlockBytes]; !bytes.Equal(block, zeroBlock[:]) {
+			//lint:ignore SA1019 S2 is the stored format of images.
 			encoded = s2.Encode(scratch, block)
 		}
 		dst = appendNumbers(dst, uint64(len(encoded)))

@@ -142,7 +142,7 @@ func TestCutBackup(t *testing.T) {
 }
 
 func newKey(t testing.TB) (age.Identity, []Recipient) {
-	identity, err := age.GenerateX25519Identity()
+	identity, err := age.GenerateHybridIdentity()
 	require.NoError(t, err)
 	recipient, _ := ParseRecipient(identity.Recipient().String())
 	return identity, []Recipient{recipient}

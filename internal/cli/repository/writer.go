@@ -53,6 +53,7 @@ type Recipient struct {
 
 // ParseRecipient parses an age recipient. ok is false for any other text.
 func ParseRecipient(text string) (_ Recipient, ok bool) {
+	//lint:ignore SA1019 Users have X25519 keys, which the replacement rejects.
 	keys, err := age.ParseRecipients(strings.NewReader(text))
 	if err != nil || len(keys) != 1 {
 		return Recipient{}, false

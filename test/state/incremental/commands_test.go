@@ -21,6 +21,7 @@ func TestEncryptedBackupsOfADomain(t *testing.T) {
 	t.Parallel()
 	p, n := newDirectory(t), nodes.Start(t, nodes.Options{Flags: smallMemory})
 	c := shop.Create(t, n, 30_000)
+	//lint:ignore SA1019 Such keys must keep working. The tests of the repository use post-quantum ones.
 	identity, keyFile := nodes.Must(age.GenerateX25519Identity()), filepath.Join(t.TempDir(), "key.txt")
 	nodes.WriteFile(t, keyFile, []byte("# a comment\n"+identity.String()+"\n"))
 	backUp := "backup domain shop --incremental --output " + p.location + " --encrypt-to " + identity.Recipient().String()
