@@ -64,7 +64,7 @@ func newConn(s *Server, socket net.Conn) *conn {
 		server: s, socket: socket, origin: originOf(socket),
 		statements: map[string]*storedStatement{}, portals: map[string]*portal{},
 	}
-	c.stream = watchedSocket{socket, c}
+	c.stream = watchedSocket{withRawCalls(socket), c}
 	c.in = messageReader{source: c.stream, limit: maxLoginMessage}
 	c.life, c.end = context.WithCancelCause(audit.WithClient(s.ctx, audit.Postgres, socket.RemoteAddr().String()))
 	c.renewContext()

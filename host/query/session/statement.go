@@ -31,6 +31,8 @@ type statement struct {
 	selects, endless bool
 	// writes is set for a statement that changes rows.
 	writes bool
+	// routine is the result of isRoutine for text.
+	routine bool
 	// approximates is set for a query of the catalog's interpreter that computes fractions.
 	approximates bool
 }
@@ -48,7 +50,7 @@ func (s *session) Prepare(ctx context.Context, text string, declared []query.Col
 		s.Fail()
 		return nil, err
 	}
-	st.session, st.text = s, text
+	st.session, st.text, st.routine = s, text, isRoutine(text)
 	return st, nil
 }
 
@@ -235,7 +237,9 @@ func (st *statement) Execute(ctx context.Context, call query.Call) (query.Result
 	if err == nil {
 		err = reserveComputed(ctx, result.Rows)
 	}
-	s.auditStatement(ctx, st.text, err)
+	if err != nil || !st.routine {
+		s.auditStatement(ctx, st.text, err)
+	}
 	if err != nil {
 		s.Fail()
 		return query.Result{}, withCause(ctx, err)
