@@ -60,18 +60,23 @@ func TestAccessCacheAgreesWithTheState(t *testing.T) {
 		case 2:
 			domain = domains[r.IntN(len(domains))]
 		}
+		p := principal{user: role, role: role, cache: &cache}
 		for _, right := range rights {
-			if got := cache.access(state, role, domain).rights.Includes(right); got != state.May(role, right, domain) {
+			if got := p.holds(state, right, domain); got != state.May(role, right, domain) {
 				t.Fatalf("step %d: %s has %s on %s: %v", step, role, right, domain, got)
 			}
 		}
 		for range 1 + r.IntN(len(tables)) {
 			table := tables[r.IntN(len(tables))]
 			for _, d := range []*registry.Domain{state.Domains[domain], earlier.Domains[domain]} {
-				if got, want := cache.privilegesOn(state, role, d, table), state.PrivilegesOn(role, d, table); got != want {
+				if got, want := p.privilegesOn(state, d, table), state.PrivilegesOn(role, d, table); got != want {
 					t.Fatalf("step %d: %s has %s on %s, want %s", step, role, got, table, want)
 				}
 			}
+		}
+		p.serial++ // an earlier user of the same name
+		if step%10 == 0 && p.holds(state, ident.RightLogin, domain) {
+			t.Fatalf("step %d: a dropped user may still log in", step)
 		}
 		if len(cache.relations) > maxCachedRelations {
 			t.Fatalf("step %d: the cache has %d relations", step, len(cache.relations))
@@ -89,9 +94,9 @@ func TestAnySinglePrivilegeAllowsConnecting(t *testing.T) {
 			Users:   map[ident.Name]registry.User{"a": {Name: "a", Restricted: true}},
 			Domains: map[ident.Domain]*registry.Domain{d.Name: d},
 		}
-		var cache accessCache
-		want := roleAccess{rights: ident.RightConnect, hasGrant: true}
-		if got := cache.access(state, "a", d.Name); got != want {
+		p := principal{user: "a", role: "a", cache: new(accessCache)}
+		want := roleAccess{isValid: true, rights: ident.RightConnect, hasGrant: true}
+		if got := p.access(state, d.Name); got != want {
 			t.Errorf("a role with only %s has %+v, want %+v", privilege, got, want)
 		}
 	}

@@ -72,7 +72,7 @@ func (p permit) checkNeeds(state *registry.State, d *registry.Domain) error {
 			}
 			continue
 		}
-		if missing := n.privileges &^ p.cache.privilegesOn(state, p.role, d, n.relation); missing != 0 {
+		if missing := n.privileges &^ p.privilegesOn(state, d, n.relation); missing != 0 {
 			return errDenied(fmt.Sprintf("role %s lacks the privilege %s on `%s`", p.role, missing, n.relation))
 		}
 	}
@@ -87,7 +87,7 @@ func errDenied(message string) error {
 // one, and its grants have to decide.
 func (s *session) rightOrGrants(right ident.Right) ident.Right {
 	state := s.config.Control.State()
-	if !s.holds(state, right, s.domain) && s.accessCache.access(state, s.role(), s.domain).hasGrant {
+	if !s.holds(state, right, s.domain) && s.principal().access(state, s.domain).hasGrant {
 		return ident.RightConnect
 	}
 	return right
@@ -208,7 +208,7 @@ func (p *planned) checkCompiled(ctx context.Context, at revision) error {
 	state := p.session.config.Control.State()
 	changesUnreadable := func(n need) bool {
 		return n.privileges&(ident.Update|ident.Delete) != 0 &&
-			a.permit.cache.privilegesOn(state, a.permit.role, at.domain, n.relation)&ident.Select == 0
+			a.permit.privilegesOn(state, at.domain, n.relation)&ident.Select == 0
 	}
 	a.shield.rows = viewInputs != nil && p.options.Shielded || slices.ContainsFunc(needs, changesUnreadable)
 

@@ -47,16 +47,19 @@ func (s *session) loginBehindRole() ident.Name {
 	return s.options.User
 }
 
-// holds reports whether the user still exists, may still act as the role, and that has a right.
-func (p principal) holds(state *registry.State, right ident.Right, domain ident.Domain) bool {
+// isValid reports whether the user still exists, and may still act as the role.
+func (p principal) isValid(state *registry.State) bool {
 	user, known := state.Users[p.user]
-	switch {
-	case !known || user.Serial != p.serial || p.role != p.user && !state.MayAssume(p.user, p.role):
-		return false
-	case domain == "":
-		return state.May(p.role, right, domain)
+	return known && user.Serial == p.serial && (p.role == p.user || state.MayAssume(p.user, p.role))
+}
+
+// holds reports whether the principal is valid, and its role has a right.
+func (p principal) holds(state *registry.State, right ident.Right, domain ident.Domain) bool {
+	if domain == "" {
+		return state.May(p.role, right, domain) && p.isValid(state)
 	}
-	return p.cache.access(state, p.role, domain).rights.Includes(right)
+	access := p.access(state, domain)
+	return access.isValid && access.rights.Includes(right)
 }
 
 // errEnded is the error for a principal that does not even hold ident.RightLogin.
