@@ -112,7 +112,7 @@ func (s *sink) Open(ctx context.Context, r sdk.SinkRequest) (err error) {
 
 // setTable sets s.database and s.table. Its error is definitive.
 func (s *sink) setTable(name string) error {
-	switch path := bundled.SplitTableName(name); len(path) {
+	switch path := descriptor.SplitTableName(name); len(path) {
 	case 1:
 		s.database, s.table = s.client.database, path[0]
 	case 2:

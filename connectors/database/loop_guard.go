@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
 
@@ -65,7 +65,7 @@ func (s *Sources) NewGuard(r sdk.SinkRequest) *LoopGuard {
 		return nil
 	}
 	return &LoopGuard{
-		sources: s, client: r.Target.Source.Client, table: r.Options[bundled.TableOption],
+		sources: s, client: r.Target.Source.Client, table: r.Options[descriptor.TableOption],
 		accepted: map[any]osclock.Deadline{},
 	}
 }

@@ -11,7 +11,6 @@ import (
 	"strings"
 
 	"github.com/nervix-go/nervix/plugins/descriptor"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
 
@@ -102,7 +101,7 @@ func Swap(ctx context.Context, s Swapper, r sdk.SinkRequest) error {
 	if r.Target == nil || !r.Target.Replacement.Filled {
 		return nil
 	}
-	path := bundled.SplitTableName(r.Options[bundled.TableOption])
+	path := descriptor.SplitTableName(r.Options[descriptor.TableOption])
 	table, replacement := path[len(path)-1], r.Target.Replacement
 	waiting, err := s.Inspect(ctx, replacement.NewName(table))
 	if err == nil && len(waiting.Columns) > 0 {

@@ -11,7 +11,6 @@ import (
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/plugins/descriptor"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
 
 const (
@@ -53,7 +52,7 @@ func InferTextKeys(
 			}
 			sample := func(direction string) bool {
 				rows := fmt.Sprintf("SELECT %s FROM %s ORDER BY %s%s LIMIT %d", quote(c.Name),
-					join(bundled.SplitTableName(t.Source), "."), join(t.Key, direction+", "), direction, sampledKeys)
+					join(descriptor.SplitTableName(t.Source), "."), join(t.Key, direction+", "), direction, sampledKeys)
 				return finds(ctx, fmt.Sprintf("SELECT 1 FROM (%s) AS sampled WHERE %s NOT BETWEEN %s LIMIT 1",
 					rows, quote(c.Name), timeRanges[c.Type]))
 			}

@@ -10,12 +10,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/nervix-go/nervix/connectors/kafka/schemaregistry"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
 
 func (s *source) readsDebezium() bool {
-	return s.request.Format.Message == bundled.DebeziumMessage && s.request.Format.Name != "protobuf"
+	return s.request.Format.Message == descriptor.DebeziumMessage && s.request.Format.Name != "protobuf"
 }
 
 // newSchemaReader returns nil if the records are read without a registry.

@@ -21,7 +21,6 @@ import (
 	"github.com/nervix-go/nervix/connectors/kafka/schemaregistry"
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/plugins/descriptor"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
 
@@ -58,12 +57,12 @@ type source struct {
 	log     *slog.Logger
 	topic   topic  // as of Open
 	group   string // empty under OFFSET BY DOMAIN
-	upserts bool   // see bundled.UpsertsOption
+	upserts bool   // see descriptor.UpsertsOption
 	// identity is stored with each partition; see origin.
 	identity []byte
 	// starts are the offsets of partitions that have no stored or committed one.
 	starts map[int32]int64
-	// ends are the offsets at which reading stops. They are nil without bundled.BoundedOption.
+	// ends are the offsets at which reading stops. They are nil without descriptor.BoundedOption.
 	ends map[int32]int64
 	// moves has the partitions whose group offset may still have to be set, as of Open.
 	moves map[int32]kgo.EpochOffset
@@ -109,7 +108,7 @@ func (s *source) Open(ctx context.Context, r sdk.SourceRequest) (opened sdk.Sour
 	defer cancel()
 	r.Instances = max(r.Instances, 1)
 	s.request, s.group = r, r.Options["group"]
-	s.upserts = r.Options[bundled.UpsertsOption] == "true"
+	s.upserts = r.Options[descriptor.UpsertsOption] == "true"
 	s.log = cmp.Or(r.Environment.Log, slog.Default()).With("topic", r.Options["topic"])
 	s.life, s.stop = context.WithCancel(context.Background())
 	s.news = true
@@ -133,7 +132,7 @@ func (s *source) Open(ctx context.Context, r sdk.SourceRequest) (opened sdk.Sour
 	}
 	opened = sdk.SourceOpened{Constants: map[string]string{"topic": s.topic.name}, Partitioned: true}
 	opened.AcceptsHandover = true
-	if opened.Constants[bundled.CleanupPolicy], err = s.cleanupPolicy(ctx); err != nil {
+	if opened.Constants[descriptor.CleanupPolicy], err = s.cleanupPolicy(ctx); err != nil {
 		return opened, err
 	}
 	if s.group != "" {
@@ -144,7 +143,7 @@ func (s *source) Open(ctx context.Context, r sdk.SourceRequest) (opened sdk.Sour
 	if opened.Changed, err = s.verify(ctx); err != nil {
 		return opened, err
 	}
-	if s.group == "" && r.Options[bundled.BoundedOption] == "true" {
+	if s.group == "" && r.Options[descriptor.BoundedOption] == "true" {
 		s.ends, err = s.listStarts(ctx, time.Time{}, true)
 		if err != nil {
 			return opened, err
@@ -346,7 +345,7 @@ func (s *source) append(b *sdk.Batch, r *kgo.Record, serial uint64, gap bool) bo
 	case !cached:
 		return false
 	case r.Value == nil && s.upserts:
-		b.Append([]byte(bundled.Tombstone), at)
+		b.Append([]byte(descriptor.Tombstone), at)
 	case r.Value == nil && s.request.Client["tombstones"] != "error":
 		b.Progress(at)
 		b.Skip(1)

@@ -9,7 +9,7 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow"
 
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // InnoDB spends a value of an AUTO_INCREMENT column on each row of an upsert that omits the column,
@@ -38,7 +38,7 @@ func (w *writer) newUpsert(row int) upsert {
 	u := upsert{row: row, values: string(w.appendValues(nil, row))}
 	if len(t.Key) == 1 {
 		c, values := t.columns[t.Key[0]], w.payloads.Value(t.Key[0])
-		u.integerKey = c.form() == bundled.FormNumber && strings.HasSuffix(c.dataType, "int") &&
+		u.integerKey = c.form() == descriptor.FormNumber && strings.HasSuffix(c.dataType, "int") &&
 			arrow.IsInteger(values.DataType().ID()) && !values.IsNull(row)
 	}
 	if u.integerKey {

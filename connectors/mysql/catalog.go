@@ -13,7 +13,6 @@ import (
 	"github.com/nervix-go/nervix/connectors/database"
 	"github.com/nervix-go/nervix/connectors/database/capture"
 	"github.com/nervix-go/nervix/plugins/descriptor"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
 
@@ -203,7 +202,7 @@ func describe(ctx context.Context, r sdk.DescribeRequest) (descriptor.Catalog, e
 		return descriptor.Catalog{}, c.explain(err)
 	}
 	defer s.close()
-	wanted, tables := c.resolve(r.Options[bundled.TableOption]), catalog{}
+	wanted, tables := c.resolve(r.Options[descriptor.TableOption]), catalog{}
 	err = s.within(ctx, func() error { return s.readCatalog(tables, wanted) })
 	if problem := tables[s.fold(wanted)].unsupported(); problem != "" && wanted.name != "" && err == nil {
 		err = sdk.Definitive(fmt.Errorf("table %s %s", wanted, problem))
@@ -252,7 +251,7 @@ func (c catalog) describe(defaultSchema string) (all descriptor.Catalog) {
 		if t.schema != defaultSchema {
 			d.Schema = t.schema
 		}
-		d.Source = bundled.JoinTableName(d.Schema, d.Name)
+		d.Source = descriptor.JoinTableName(d.Schema, d.Name)
 		if keys := t.rowKeys(); len(keys) > 0 {
 			d.Key = keys[0].columns
 		}

@@ -13,7 +13,7 @@ import (
 
 	"github.com/nervix-go/nervix/connectors/database/capture"
 	"github.com/nervix-go/nervix/connectors/mysql/binlog"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // maxRelations bounds the cache of definitions.
@@ -267,14 +267,14 @@ func (s *stream) applyChange(r rowReader, isNew bool) {
 		return
 	}
 	if len(after) == 0 {
-		s.addRow(t, e, bundled.OpDelete, number+1, before)
+		s.addRow(t, e, descriptor.OpDelete, number+1, before)
 		return
 	}
 	differs := func(i int) bool { return !sameValue(before[i], after[i]) }
 	if len(before) > 0 && slices.ContainsFunc(t.plan.keyColumns, differs) {
-		s.addRow(t, e, bundled.OpRekey, number, before)
+		s.addRow(t, e, descriptor.OpRekey, number, before)
 	}
-	s.addRow(t, e, bundled.OpUpsert, number+1, after)
+	s.addRow(t, e, descriptor.OpUpsert, number+1, after)
 }
 
 // addRow adds a table change. While that exceeds the payload limit, it drops the largest nullable value.

@@ -11,7 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/nervix-go/nervix/connectors/mysql/binlog"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // charsets converts the text of the log to UTF-8. It asks the server once for each character, because the
@@ -30,7 +30,7 @@ func (c *charsets) decoder(logged *binlog.Column, current *catalogColumn) textDe
 	// MariaDB does not list the ids of its newest collations.
 	charset := cmp.Or(c.byCollation[strconv.FormatUint(logged.Collation, 10)], current.charset)
 	switch {
-	case charset == "binary" && current.form() == bundled.FormText:
+	case charset == "binary" && current.form() == descriptor.FormText:
 		return current.formatBinary
 	case logged.Collation == 0, charset == "", charset == "binary", strings.HasPrefix(charset, "utf8"):
 		return nil

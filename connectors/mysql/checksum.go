@@ -11,7 +11,6 @@ import (
 	"github.com/nervix-go/nervix/connectors/database/capture"
 	"github.com/nervix-go/nervix/host/codec/rowsum"
 	"github.com/nervix-go/nervix/plugins/descriptor"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
 
@@ -27,7 +26,7 @@ func checksumTable(ctx context.Context, r sdk.ChecksumRequest) (page descriptor.
 	}
 	defer s.close()
 	err = s.within(ctx, func() (err error) {
-		page, err = s.checksumPage(c.resolve(r.Options[bundled.TableOption]), r.Scan)
+		page, err = s.checksumPage(c.resolve(r.Options[descriptor.TableOption]), r.Scan)
 		return err
 	})
 	if err != nil {

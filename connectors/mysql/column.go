@@ -17,21 +17,21 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/nervix-go/nervix/host/codec/jsontext"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // form returns the kind of JSON that the values of a column become by default.
-func (c *catalogColumn) form() bundled.ValueForm {
+func (c *catalogColumn) form() descriptor.ValueForm {
 	switch c.dataType {
 	case "tinyint", "smallint", "mediumint", "int", "bigint", "year", "bit", "decimal", "float", "double":
-		return bundled.FormNumber
+		return descriptor.FormNumber
 	case "date", "datetime", "timestamp":
-		return bundled.FormTime
+		return descriptor.FormTime
 	case "binary", "varbinary", "tinyblob", "blob", "mediumblob", "longblob", "vector", "geometry", "point", "linestring",
 		"polygon", "multipoint", "multilinestring", "multipolygon", "geomcollection", "geometrycollection":
-		return bundled.FormBytes
+		return descriptor.FormBytes
 	}
-	return bundled.FormText
+	return descriptor.FormText
 }
 
 func (c *catalogColumn) hasLabels() bool { return c.dataType == "enum" || c.dataType == "set" }
@@ -43,15 +43,15 @@ func (c *catalogColumn) sqlType() string {
 		return "DECIMAL(20,0)"
 	case c.dataType == "decimal" && c.precision <= 38:
 		return fmt.Sprintf("DECIMAL(%d,%d)", c.precision, c.scale)
-	case c.dataType == "decimal", c.form() == bundled.FormText:
+	case c.dataType == "decimal", c.form() == descriptor.FormText:
 		return "VARCHAR"
 	case c.dataType == "float":
 		return "REAL"
 	case c.dataType == "double", c.dataType == "date":
 		return strings.ToUpper(c.dataType)
-	case c.form() == bundled.FormTime:
+	case c.form() == descriptor.FormTime:
 		return "TIMESTAMP"
-	case c.form() == bundled.FormBytes:
+	case c.form() == descriptor.FormBytes:
 		return "BLOB"
 	}
 	return "BIGINT"
@@ -64,7 +64,7 @@ func (c *catalogColumn) expression() string {
 		return "CAST(" + quote(c.name) + " AS UNSIGNED)"
 	case c.dataType == "decimal" && strings.Contains(c.fullType, "zerofill"):
 		return quote(c.name) + " + 0"
-	case c.form() == bundled.FormTime, c.dataType == "time":
+	case c.form() == descriptor.FormTime, c.dataType == "time":
 		return "CAST(" + quote(c.name) + " AS CHAR)"
 	}
 	return quote(c.name)
@@ -72,25 +72,25 @@ func (c *catalogColumn) expression() string {
 
 // converter returns a function that appends a value in the JSON that a declared column expects, or nil
 // if the types do not match.
-func (c *catalogColumn) converter(to *bundled.CapturedColumn) func(dst, text []byte) []byte {
+func (c *catalogColumn) converter(to *descriptor.CapturedColumn) func(dst, text []byte) []byte {
 	switch from := c.form(); {
-	case to.Form == bundled.FormText && !to.List:
+	case to.Form == descriptor.FormText && !to.List:
 		return jsontext.AppendString[[]byte]
-	case to.Form == bundled.FormBytes && !to.List && (from == to.Form || from == bundled.FormText):
+	case to.Form == descriptor.FormBytes && !to.List && (from == to.Form || from == descriptor.FormText):
 		return appendBase64
 	case c.dataType == "json", c.dataType == "longtext": // the latter is MariaDB's JSON
 		return appendDocument
 	case to.List:
-	case to.Form == bundled.FormNumber && from == to.Form:
+	case to.Form == descriptor.FormNumber && from == to.Form:
 		return func(dst, text []byte) []byte {
 			if n, _ := jsontext.Number(text); n <= 0 || n != len(text) { // the column once had another type
 				return jsontext.AppendString(dst, text)
 			}
 			return append(dst, text...)
 		}
-	case to.Form == bundled.FormBool && (c.dataType == "tinyint" || c.dataType == "bit"):
+	case to.Form == descriptor.FormBool && (c.dataType == "tinyint" || c.dataType == "bit"):
 		return func(dst, text []byte) []byte { return strconv.AppendBool(dst, string(text) != "0") }
-	case to.Form == bundled.FormTime && from == to.Form:
+	case to.Form == descriptor.FormTime && from == to.Form:
 		return appendInstant
 	}
 	return nil

@@ -23,6 +23,7 @@ import (
 	"github.com/nervix-go/nervix/connectors/database"
 	"github.com/nervix-go/nervix/connectors/database/capture"
 	"github.com/nervix-go/nervix/host/clock/osclock"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
@@ -275,7 +276,7 @@ func (n tableName) String() string { return quote(n.schema) + "." + quote(n.name
 
 // resolve returns the table that an option names.
 func (c config) resolve(option string) tableName {
-	parts := bundled.SplitTableName(option)
+	parts := descriptor.SplitTableName(option)
 	if len(parts) == 1 {
 		return tableName{c.schema, parts[0]}
 	}

@@ -17,7 +17,7 @@ import (
 	"github.com/nervix-go/nervix/connectors/database/sinkrows"
 	"github.com/nervix-go/nervix/host/codec/jsontext"
 	"github.com/nervix-go/nervix/host/kernel/types"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // validate records the values that cannot be sent, or that the server would change without an error.
@@ -144,7 +144,7 @@ func (c *catalogColumn) checkKey(values arrow.Array, row int) (problem string) {
 		if strings.HasSuffix(a.Value(row), " ") && (!keepsSpaces || c.dataType == "char") {
 			return "ends with a space, which the key would ignore; use VARCHAR with a NO PAD collation"
 		}
-		isTime := c.form() == bundled.FormTime || c.dataType == "time"
+		isTime := c.form() == descriptor.FormTime || c.dataType == "time"
 		rounds = c.cutsText(a, row) || c.pads(a.ValueLen(row)) ||
 			isTime && sinkrows.ExceedsSecondsScale(a.Value(row), c.scale)
 	case *array.Binary:
@@ -154,7 +154,7 @@ func (c *catalogColumn) checkKey(values arrow.Array, row int) (problem string) {
 		if c.dataType == "date" {
 			unit = int64(24 * time.Hour)
 		}
-		rounds = c.form() == bundled.FormTime && int64(a.Value(row))%unit != 0
+		rounds = c.form() == descriptor.FormTime && int64(a.Value(row))%unit != 0
 	}
 	if rounds || c.roundsNumber(values, row) {
 		return sinkrows.Inexact
@@ -183,7 +183,7 @@ func (c *catalogColumn) length() int {
 func (t *target) parsedKeyWarning() string {
 	for _, i := range t.Key {
 		c := t.columns[i]
-		keepsText := c.collation != "" || c.form() == bundled.FormBytes
+		keepsText := c.collation != "" || c.form() == descriptor.FormBytes
 		// A UUID or TIME of the host arrives as text, so a cast would not help.
 		expectsText := c.dataType == "uuid" || c.dataType == "time"
 		if t.Columns[i].Type.Scalar == types.String && !keepsText && !expectsText && t.wanted == nil {
@@ -197,7 +197,7 @@ func (t *target) parsedKeyWarning() string {
 func (c *catalogColumn) roundsNumber(values arrow.Array, row int) bool {
 	id := values.DataType().ID()
 	isFloat := c.dataType == "float" || c.dataType == "double"
-	if c.form() != bundled.FormNumber || arrow.IsInteger(id) && !isFloat && c.dataType != "year" {
+	if c.form() != descriptor.FormNumber || arrow.IsInteger(id) && !isFloat && c.dataType != "year" {
 		return false
 	}
 	text, _ := scalarText(values, row)
@@ -237,7 +237,7 @@ func (c *catalogColumn) appendLiteral(dst []byte, values arrow.Array, row int) [
 		n, _ := jsontext.Number([]byte(text))
 		isNumber = n > 0 && n == len(text)
 	}
-	if isNumber && c.form() == bundled.FormNumber {
+	if isNumber && c.form() == descriptor.FormNumber {
 		return append(dst, text...)
 	}
 	if c.takesExactJSON {

@@ -11,7 +11,6 @@ import (
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/codec/jsontext"
 	"github.com/nervix-go/nervix/plugins/descriptor"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
 
 func TestRemoteServersNeedTLSByDefault(t *testing.T) {
@@ -53,7 +52,7 @@ func TestPlaceInAFileBeyond4GiB(t *testing.T) {
 }
 
 func TestPageLosesTheRowsThatChange(t *testing.T) {
-	key := capture.NewColumn(&bundled.CapturedColumn{Member: "k", Key: true}, 0, jsontext.AppendString[[]byte])
+	key := capture.NewColumn(&descriptor.CapturedColumn{Member: "k", Key: true}, 0, jsontext.AppendString[[]byte])
 	followed := &table{plan: &tablePlan{catalogTable: new(catalogTable), columns: []capture.Column{key}, keyColumns: []int{0}}}
 	s := &stream{maxPayload: 100, waiting: &page{Page: new(capture.Page), table: followed, horizon: logPlace{1, 9}}}
 	s.nextStep = osclock.After(time.Hour)

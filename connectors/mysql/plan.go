@@ -11,7 +11,7 @@ import (
 	"github.com/zeebo/xxh3"
 
 	"github.com/nervix-go/nervix/connectors/database/capture"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // tablePlan describes how to read a table as it is currently defined.
@@ -168,7 +168,7 @@ func (p *tablePlan) bind(t *table) (problem string) {
 	signature := fmt.Appendln(nil, t.name, t.Snapshot)
 	for i := range t.Columns {
 		declared := &t.Columns[i]
-		c, label := p.column(declared.Name), bundled.MissingColumn(t.Source, declared.Name)
+		c, label := p.column(declared.Name), descriptor.MissingColumn(t.Source, declared.Name)
 		p.unread[label] = ""
 		switch {
 		case c == nil && declared.Required:

@@ -18,7 +18,7 @@ import (
 	"github.com/nervix-go/nervix/connectors/database/capture"
 	"github.com/nervix-go/nervix/connectors/mysql/binlog"
 	"github.com/nervix-go/nervix/host/clock/osclock"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // Package capture describes the steps of a snapshot. The log has whole rows, so a page simply loses those
@@ -244,7 +244,7 @@ func (s *stream) emitPage() error {
 	e := capture.Entry{Transaction: capture.Transaction{Time: osclock.UTC().NS()}, ReadFrom: &t.CapturedTable}
 	for _, row := range p.Rows {
 		if row != nil {
-			s.addRow(t, e, bundled.OpRead, 0, row)
+			s.addRow(t, e, descriptor.OpRead, 0, row)
 		}
 		if err := s.flushIfFull(); err != nil {
 			return err
@@ -253,7 +253,7 @@ func (s *stream) emitPage() error {
 	t.state.Cursor, t.state.Done = p.cursor, p.cursor.Ended
 	if t.state.Done {
 		t.state.Cursor.After = nil
-		s.addControl(t, bundled.OpEndSnapshot, 0)
+		s.addControl(t, descriptor.OpEndSnapshot, 0)
 	}
 	s.checkpoint(t)
 	return nil
@@ -322,9 +322,9 @@ func (p *tablePlan) scanClauses(from capture.Cursor) string {
 
 func (c *catalogColumn) cursorLiteral(value []byte) string {
 	switch {
-	case (c.form() == bundled.FormNumber || c.hasLabels()) && len(bytes.Trim(value, "0123456789.e-")) == 0:
+	case (c.form() == descriptor.FormNumber || c.hasLabels()) && len(bytes.Trim(value, "0123456789.e-")) == 0:
 		return string(value)
-	case c.form() == bundled.FormBytes:
+	case c.form() == descriptor.FormBytes:
 		return fmt.Sprintf("X'%x'", value)
 	}
 	return fmt.Sprintf("_%s X'%x'", cmp.Or(c.charset, "utf8mb4"), value)

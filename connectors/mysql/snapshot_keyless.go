@@ -12,7 +12,7 @@ import (
 
 	"github.com/nervix-go/nervix/connectors/database/capture"
 	"github.com/nervix-go/nervix/host/clock/osclock"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // keylessScan is the snapshot of a table without a key, whose steps package capture describes.
@@ -109,7 +109,7 @@ func (s *stream) confirmKeylessScan() {
 	})
 	k.deletes = capture.DeferredDeletes{}
 	t.state.Cursor = capture.Cursor{}
-	s.addControl(t, bundled.OpBeginSnapshot, 0)
+	s.addControl(t, descriptor.OpBeginSnapshot, 0)
 }
 
 // closeKeylessScan ends the scan, if there is one. An unfinished one starts again later.
@@ -130,7 +130,7 @@ func (s *stream) closeKeylessScan() {
 func (s *stream) readKeylessPage() error {
 	k, t := s.keyless, s.keyless.table
 	e := capture.Entry{Transaction: capture.Transaction{Time: osclock.UTC().NS()}, ReadFrom: &t.CapturedTable}
-	change := capture.KeylessChange{Op: bundled.OpRead}
+	change := capture.KeylessChange{Op: descriptor.OpRead}
 	for range capture.MaxPageRows {
 		values, ok := k.nextRow()
 		if !ok {
@@ -167,7 +167,7 @@ func (s *stream) finishKeylessScan(e capture.Entry) error {
 		}
 	}
 	t.state.Done = true
-	s.addControl(t, bundled.OpEndSnapshot, 0)
+	s.addControl(t, descriptor.OpEndSnapshot, 0)
 	s.checkpoint(t)
 	return nil
 }

@@ -14,7 +14,7 @@ import (
 
 	"github.com/nervix-go/nervix/connectors/database/capture"
 	"github.com/nervix-go/nervix/host/clock/osclock"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
 
@@ -24,7 +24,7 @@ const (
 	columnSequence
 )
 
-// source follows the tables of bundled.TablesOption. One goroutine runs its stream.
+// source follows the tables of descriptor.TablesOption. One goroutine runs its stream.
 type source struct {
 	capture.Queue
 	stop   context.CancelFunc
@@ -39,8 +39,8 @@ func (s *source) Open(ctx context.Context, r sdk.SourceRequest) (opened sdk.Sour
 	if err != nil {
 		return opened, sdk.Definitive(err)
 	}
-	var declared []bundled.CapturedTable
-	if json.Unmarshal([]byte(r.Options[bundled.TablesOption]), &declared) != nil {
+	var declared []descriptor.CapturedTable
+	if json.Unmarshal([]byte(r.Options[descriptor.TablesOption]), &declared) != nil {
 		return opened, sdk.Definitive(errors.New("only a mirror or a SQL table with a PRIMARY KEY can read MySQL"))
 	}
 	ctx, cancel := osclock.WithTimeout(ctx, openTimeout)
@@ -93,7 +93,7 @@ func (s *source) Close() error {
 }
 
 // open validates the server and the tables, and requests the log.
-func (s *stream) open(r sdk.SourceRequest, declared []bundled.CapturedTable) (opened sdk.SourceOpened, err error) {
+func (s *stream) open(r sdk.SourceRequest, declared []descriptor.CapturedTable) (opened sdk.SourceOpened, err error) {
 	s.charsets = charsets{known: map[string]map[string]string{}, evaluate: s.evaluate}
 	err = s.query(func(side *session) (err error) {
 		s.schemas = []string{s.config.schema}

@@ -17,7 +17,7 @@ import (
 	"github.com/nervix-go/nervix/connectors/database/capture"
 	"github.com/nervix-go/nervix/connectors/mysql/binlog"
 	"github.com/nervix-go/nervix/host/clock/osclock"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 const (
@@ -118,7 +118,7 @@ func (s *stream) run(serial uint64) (err error) {
 	s.timeout.Stop()
 	s.log.socket.read = s.readSocket
 
-	event, n := capture.Control(0, bundled.OpResume, serial)
+	event, n := capture.Control(0, descriptor.OpResume, serial)
 	for _, t := range s.tables {
 		n.Loading[t.index+1] = t.loading() || t.Snapshot && s.lostLog != ""
 	}

@@ -10,13 +10,12 @@ import (
 	"github.com/nervix-go/nervix/connectors/database/capture"
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/plugins/descriptor"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
 
 // table is a SQL table that the stream feeds.
 type table struct {
-	bundled.CapturedTable
+	descriptor.CapturedTable
 	name  tableName
 	index int
 	// plan is nil if the table has not been valid in this session.
@@ -39,7 +38,7 @@ type table struct {
 
 // tableState is stored as JSON.
 type tableState struct {
-	// ID is a hash of bundled.CapturedTable.ID.
+	// ID is a hash of descriptor.CapturedTable.ID.
 	ID uint64 `json:"id"`
 	// Signature and Seek are those under which the snapshot began. Signature is 0 if a new one has to begin.
 	Signature uint64         `json:"signature,omitempty"`
@@ -119,7 +118,7 @@ func (s *stream) adopt(t *table, plan *tablePlan) {
 			gap = ""
 		}
 		t.problem = plan.problem
-		s.addNotice(&capture.Notice{Unread: map[string]string{bundled.SuspendedTable(t.Source): t.problem}})
+		s.addNotice(&capture.Notice{Unread: map[string]string{descriptor.SuspendedTable(t.Source): t.problem}})
 		s.invalidate(t, gap)
 		s.checkpoint(t)
 	}
@@ -144,7 +143,7 @@ func (s *stream) adopt(t *table, plan *tablePlan) {
 	}
 	s.invalidate(t, gap)
 	if t.Snapshot {
-		s.addControl(t, bundled.OpBeginSnapshot, 0)
+		s.addControl(t, descriptor.OpBeginSnapshot, 0)
 	}
 	// The checkpoint stores the signature only once OpBeginSnapshot is acknowledged.
 	t.state.Signature = plan.signature

@@ -11,7 +11,6 @@ import (
 
 	"github.com/nervix-go/nervix/connectors/database/sinkrows"
 	"github.com/nervix-go/nervix/plugins/descriptor"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
 
@@ -23,7 +22,7 @@ type target struct {
 	names, keyNames []string
 	// wanted is nil without CREATE IF MISSING.
 	wanted *descriptor.TargetTable
-	// copies has the tables of bundled.CopiesOption.
+	// copies has the tables of descriptor.CopiesOption.
 	copies []tableName
 
 	// inspect sets the fields below. columns has an element for each name.
@@ -50,7 +49,7 @@ func newTarget(c config, r sdk.SinkRequest) (target, error) {
 		t.keyNames = append(t.keyNames, t.names[i])
 	}
 	var copies []string
-	_ = json.Unmarshal([]byte(r.Options[bundled.CopiesOption]), &copies) // it may be absent
+	_ = json.Unmarshal([]byte(r.Options[descriptor.CopiesOption]), &copies) // it may be absent
 	for _, name := range copies {
 		t.copies = append(t.copies, c.resolve(name))
 	}

@@ -18,7 +18,7 @@ import (
 
 	"github.com/nervix-go/nervix/connectors/database/capture"
 	"github.com/nervix-go/nervix/connectors/mysql/binlog"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // maxPreparedBytes bounds the rows of all XA transactions that await their outcome. It is also how far
@@ -260,7 +260,7 @@ func (s *stream) applyEffect(e effect, temporary, otherCharset bool) {
 		case named && e.truncates && !temporary:
 			s.discardPage(t)
 			if t.takesChanges() {
-				s.addControl(t, bundled.OpTruncate, 2*s.at.Sequence+1)
+				s.addControl(t, descriptor.OpTruncate, 2*s.at.Sequence+1)
 			}
 		case named && e.writes:
 			s.miss(miss{table: t, reason: "a session has logged a statement instead of its rows (binlog_format)"})

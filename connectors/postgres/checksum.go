@@ -16,7 +16,6 @@ import (
 	"github.com/nervix-go/nervix/connectors/postgres/pgoutput"
 	"github.com/nervix-go/nervix/host/codec/rowsum"
 	"github.com/nervix-go/nervix/plugins/descriptor"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
 
@@ -33,7 +32,7 @@ func checksumTable(ctx context.Context, r sdk.ChecksumRequest) (page descriptor.
 		side.settings["row_security"] = "on"
 	}
 	defer side.close()
-	name := quoteAll(sourcePath(r.Options[bundled.TableOption]), ".")
+	name := quoteAll(sourcePath(r.Options[descriptor.TableOption]), ".")
 	err = side.use(ctx, func(context.Context) (err error) { // the host bounds a page, which may be a whole table
 		page, err = side.checksumPage(ctx, name, r.Scan)
 		return err
@@ -136,9 +135,9 @@ func (p *tablePlan) planChecksums(scan descriptor.ChecksumScan) (columns []check
 		case wanted.Type == "BLOB":
 			column.convert = appendBytea
 		case wanted.Type == "BLOB[]":
-			column.convert, _ = read.Converter(bundled.CapturedColumn{Form: bundled.FormBytes, List: true})
+			column.convert, _ = read.Converter(descriptor.CapturedColumn{Form: descriptor.FormBytes, List: true})
 		case strings.HasSuffix(wanted.Type, "[]"):
-			column.convert, _ = read.Converter(bundled.CapturedColumn{Form: bundled.FormText, List: true})
+			column.convert, _ = read.Converter(descriptor.CapturedColumn{Form: descriptor.FormText, List: true})
 		}
 		columns = append(columns, column)
 	}

@@ -14,7 +14,6 @@ import (
 
 	"github.com/nervix-go/nervix/connectors/database"
 	"github.com/nervix-go/nervix/plugins/descriptor"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
 
@@ -123,7 +122,7 @@ type describedColumn struct {
 
 // sourcePath splits the name of a source table into at most a schema and a name.
 func sourcePath(source string) []string {
-	parts := bundled.SplitTableName(source)
+	parts := descriptor.SplitTableName(source)
 	if len(parts) > 2 {
 		return []string{parts[0], strings.Join(parts[1:], ".")}
 	}
@@ -140,7 +139,7 @@ func describeSource(ctx context.Context, r sdk.DescribeRequest) (descriptor.Cata
 	defer side.close()
 	var catalog descriptor.Catalog
 	err = side.use(ctx, func(ctx context.Context) (err error) {
-		catalog.Tables, err = side.readCatalog(ctx, r.Options[bundled.TableOption])
+		catalog.Tables, err = side.readCatalog(ctx, r.Options[descriptor.TableOption])
 		if err != nil {
 			return err
 		}
@@ -192,7 +191,7 @@ func (l *lookups) readCatalog(ctx context.Context, source string) (tables []desc
 
 // sourceTable converts the description. whole means that the user must be able to read all columns.
 func (d *describedTable) sourceTable(user string, whole bool) descriptor.SourceTable {
-	t := descriptor.SourceTable{Name: d.Name, Source: bundled.JoinTableName(d.Schema, d.Name), Key: d.Key}
+	t := descriptor.SourceTable{Name: d.Name, Source: descriptor.JoinTableName(d.Schema, d.Name), Key: d.Key}
 	if d.Schema != "public" {
 		t.Schema = d.Schema
 	}

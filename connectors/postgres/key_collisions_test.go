@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/nervix-go/nervix/connectors/postgres/pgoutput"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // streamDeferrable streams one transaction of a table (k, v) with a deferrable key, of which an earlier
@@ -24,7 +24,7 @@ func streamDeferrable(t *testing.T, rows map[string]string, changes []pgoutput.C
 	table := &trackedSource{plan: plan, state: tableState{Done: true}}
 	for _, name := range []string{"k", "v"} {
 		definition.AddColumn(name, oidText)
-		table.Columns = append(table.Columns, bundled.CapturedColumn{Name: name, Member: name, Key: name == "k"})
+		table.Columns = append(table.Columns, descriptor.CapturedColumn{Name: name, Member: name, Key: name == "k"})
 	}
 	in := &stream{maxPayload: 1000, last: position{LSN: 10, Change: uint64(delivered)}}
 	in.snapshots = &snapshots{stream: in, keyed: true, tables: []*trackedSource{table}, targets: map[uint32]*relationTargets{}}
@@ -43,7 +43,7 @@ func streamDeferrable(t *testing.T, rows map[string]string, changes []pgoutput.C
 			t.Fatal(err)
 		}
 		rows[change.K] = change.V
-		if change.Op > bundled.OpRead {
+		if change.Op > descriptor.OpRead {
 			delete(rows, change.K)
 		}
 	}

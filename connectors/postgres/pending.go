@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // The changes of different keys arrive in any order, so a row can claim a unique value that another row
@@ -177,7 +177,7 @@ func (t *transaction) storePending(ctx context.Context, arrays [][]byte) error {
 	return nil
 }
 
-// reportPending rejects those of the written rows that are still pending, with bundled.Deferred.
+// reportPending rejects those of the written rows that are still pending, with descriptor.Deferred.
 func (t *transaction) reportPending(ctx context.Context, rows []int32) error {
 	rows = slices.DeleteFunc(slices.Clone(rows), func(row int32) bool {
 		return t.rejected[int(row)] != "" || t.deleted(int(row))
@@ -185,7 +185,7 @@ func (t *transaction) reportPending(ctx context.Context, rows []int32) error {
 	found := t.conn.ExecParams(ctx, t.plan.pending.findSQL, t.keyArrays(rows), nil, allBinary, nil).Read()
 	for _, position := range found.Rows {
 		n, _ := strconv.Atoi(string(position[0]))
-		t.reject(int(rows[n-1]), bundled.Deferred)
+		t.reject(int(rows[n-1]), descriptor.Deferred)
 	}
 	return found.Err
 }

@@ -462,13 +462,13 @@ func (t *transaction) answer(from int, a *sdk.Answers) (rejections, stored int) 
 			a.Rejected(p.ID(first), p.ID(end-1), reason)
 			rejections++
 		}
-		if t.rejected[first] == "" || reason == bundled.Deferred {
+		if t.rejected[first] == "" || reason == descriptor.Deferred {
 			stored += end - first
 		}
 	}
 	// Consecutive payloads that were stored in the same table share an answer.
 	for row := from + 1; row < t.end && len(t.rejected)+len(t.nulled) > 0; row++ {
-		if reason := t.answerTo(row); reason != t.answerTo(from) || reason != "" && reason != bundled.Deferred {
+		if reason := t.answerTo(row); reason != t.answerTo(from) || reason != "" && reason != descriptor.Deferred {
 			report(from, row)
 			from = row
 		}

@@ -17,7 +17,7 @@ import (
 	"github.com/nervix-go/nervix/connectors/database"
 	"github.com/nervix-go/nervix/connectors/database/sinkrows"
 	"github.com/nervix-go/nervix/host/kernel/types"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
 
@@ -28,7 +28,7 @@ func createMissing(ctx context.Context, conn *pgconn.PgConn, r sdk.SinkRequest) 
 	if err != nil {
 		return err
 	}
-	path := bundled.SplitTableName(r.Options["table"])
+	path := descriptor.SplitTableName(r.Options["table"])
 	table := quoteAll(path, ".")
 	existing, err := queryTexts(ctx, conn, `SELECT attname FROM pg_catalog.pg_attribute
 WHERE attrelid = pg_catalog.to_regclass($1) AND attnum > 0 AND NOT attisdropped`, table)

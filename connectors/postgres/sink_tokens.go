@@ -10,7 +10,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
 
@@ -26,7 +26,7 @@ type tokenTable struct {
 var allBinary = []int16{1}
 
 func newTokenTable(r sdk.SinkRequest) *tokenTable {
-	path := bundled.SplitTableName(r.Options["table"])
+	path := descriptor.SplitTableName(r.Options["table"])
 	path[len(path)-1] = "nervix_commits"
 	return &tokenTable{name: quoteAll(path, "."), emitter: []byte(r.ID)}
 }

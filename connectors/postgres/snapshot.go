@@ -15,7 +15,6 @@ import (
 	"github.com/nervix-go/nervix/connectors/postgres/pgoutput"
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/plugins/descriptor"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
 
@@ -49,7 +48,7 @@ type snapshots struct {
 	stream  *stream
 	lookups lookups
 	tables  []*trackedSource
-	// keyed means that the tables are those of bundled.TablesOption, so that events are table changes.
+	// keyed means that the tables are those of descriptor.TablesOption, so that events are table changes.
 	keyed bool
 	// targets caches the tables to which the changes of a relation belong, by its OID.
 	targets map[uint32]*relationTargets
@@ -81,7 +80,7 @@ type snapshots struct {
 
 // trackedSource is a table that the stream reads. Columns is nil unless it feeds a SQL table.
 type trackedSource struct {
-	bundled.CapturedTable
+	descriptor.CapturedTable
 	// quotedName is in UTF-8, and index is its place in snapshots.tables.
 	quotedName string
 	index      int
@@ -141,7 +140,7 @@ func (s *snapshots) planTables(ctx context.Context, tables ...*trackedSource) ([
 // start adds the entries with which a session begins.
 func (s *snapshots) start() {
 	if s.keyed {
-		event, n := capture.Control(0, bundled.OpResume, s.resumedAt)
+		event, n := capture.Control(0, descriptor.OpResume, s.resumedAt)
 		for _, t := range s.tables {
 			n.Loading[t.index+1] = t.Snapshot && t.scanning()
 		}
@@ -321,7 +320,7 @@ func (s *snapshots) emit(c *snapshotChunk) {
 	t := c.table
 	if c.barrier {
 		t.ahead, t.caughtUp = t.state.Cursor, true
-		s.addControl(t.index+1, bundled.OpBeginSnapshot, 0)
+		s.addControl(t.index+1, descriptor.OpBeginSnapshot, 0)
 		capture.Signal(s.stream.keepaliveWanted)
 		return
 	}
@@ -336,14 +335,14 @@ func (s *snapshots) emit(c *snapshotChunk) {
 	}
 	layout := s.layoutOf(t, c.definition)
 	for i, row := range c.Rows {
-		s.encodeChange(layout, bundled.OpRead, 0, row, "")
-		s.addRow(c, i, nil, s.checkValues(layout, bundled.OpRead, row))
+		s.encodeChange(layout, descriptor.OpRead, 0, row, "")
+		s.addRow(c, i, nil, s.checkValues(layout, descriptor.OpRead, row))
 	}
 	t.finishRereads(c.rereads)
 	// A session that finds the snapshot done would not repeat the rereads for changed keys.
 	if !t.state.Done && t.state.Cursor.Ended && (t.WholeRows || len(t.rereads) == 0) {
 		t.state.Done = true
-		s.addControl(t.index+1, bundled.OpEndSnapshot, 0)
+		s.addControl(t.index+1, descriptor.OpEndSnapshot, 0)
 	}
 	s.checkpoint(t, nil)
 }
@@ -368,7 +367,7 @@ func (s *snapshots) addEvent(t *trackedSource, e capture.Entry, problem string) 
 		event, note = nil, failureNote(e, problem)
 	}
 	if event == nil && s.keyed && len(s.tables) > 1 {
-		note = fmt.Append(note, bundled.ErrorTable, t.index+1)
+		note = fmt.Append(note, descriptor.ErrorTable, t.index+1)
 	}
 	s.stream.add(e, event, note)
 }

@@ -15,7 +15,7 @@ import (
 
 	"github.com/nervix-go/nervix/connectors/database/capture"
 	"github.com/nervix-go/nervix/connectors/postgres/pgoutput"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // sourceTable is the catalog's description of a published table. Fields of type []byte are in the encoding
@@ -236,7 +236,7 @@ func (l *lookups) publishedTables(ctx context.Context) (tables []*trackedSource,
 	rows, err := l.query(ctx, publishedTablesQuery, l.publication)
 	for _, row := range rows {
 		name, _ := hex.AppendDecode(nil, row[1]) // the server has encoded it
-		request := bundled.CapturedTable{ID: string(row[0]), Source: string(name), Snapshot: true}
+		request := descriptor.CapturedTable{ID: string(row[0]), Source: string(name), Snapshot: true}
 		tables = append(tables, &trackedSource{CapturedTable: request, quotedName: string(name)})
 	}
 	return tables, err
@@ -360,7 +360,7 @@ func (p *tablePlan) planColumns(t *trackedSource) (problem string) {
 	}
 	var key []int
 	for _, declared := range t.Columns {
-		label := bundled.MissingColumn(t.Source, declared.Name)
+		label := descriptor.MissingColumn(t.Source, declared.Name)
 		i := capture.MatchColumn(declared.Name, names)
 		switch {
 		case i < 0 && declared.Required:

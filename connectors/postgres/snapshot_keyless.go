@@ -10,7 +10,7 @@ import (
 
 	"github.com/nervix-go/nervix/connectors/database/capture"
 	"github.com/nervix-go/nervix/connectors/postgres/pgoutput"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // keylessScan is the snapshot of a table without a key, whose steps package capture describes.
@@ -58,7 +58,7 @@ func (s *snapshots) beginKeylessScan(start *snapshotChunk) {
 	s.failures = 0
 	s.obstacle.Store(nil)
 	t.state.Cursor, t.caughtUp = capture.Cursor{}, true
-	s.addControl(t.index+1, bundled.OpBeginSnapshot, 0)
+	s.addControl(t.index+1, descriptor.OpBeginSnapshot, 0)
 }
 
 // closeKeylessScan ends the scan, if there is one. An unfinished one starts again later.
@@ -76,7 +76,7 @@ func (s *snapshots) readKeylessPage() error {
 		return nil
 	}
 	result := k.side.conn.ExecParams(s.stream.ctx, fmt.Sprintf("FETCH %d FROM keyless", capture.MaxPageRows), nil, nil, nil, nil)
-	change, rows := capture.KeylessChange{Op: bundled.OpRead}, 0
+	change, rows := capture.KeylessChange{Op: descriptor.OpRead}, 0
 	for ; result.NextRow(); rows++ {
 		change.Tuple = capture.AppendFields(change.Tuple[:0], result.Values())
 		change.Hash, _ = capture.HashRow(k.layout.hashed, change.Tuple) // a query omits no value
@@ -110,12 +110,12 @@ func (s *snapshots) finishKeylessScan() {
 	}
 	// The rereads of another table can make the next session repeat the dropped changes. This number
 	// makes the table ignore them.
-	fence := capture.KeylessChange{Op: bundled.OpDelete, Number: 2*s.stream.last.Sequence + 1}
+	fence := capture.KeylessChange{Op: descriptor.OpDelete, Number: 2*s.stream.last.Sequence + 1}
 	s.addRow(k.start, 0, nil, s.encodeKeyless(k.layout, fence))
 
 	t := k.start.table
 	t.state.Done = true
-	s.addControl(t.index+1, bundled.OpEndSnapshot, 0)
+	s.addControl(t.index+1, descriptor.OpEndSnapshot, 0)
 	s.checkpoint(t, nil)
 	s.closeKeylessScan()
 	capture.Signal(s.stream.keepaliveWanted)

@@ -13,7 +13,7 @@ import (
 	"github.com/zeebo/xxh3"
 
 	"github.com/nervix-go/nervix/connectors/database/capture"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
 
@@ -24,11 +24,11 @@ import (
 // crash, a chunk with the same digest resumes exactly.
 //
 // For SQL tables, chunks and changes need one order, so both are in StreamPartition. Their sequence is the
-// serial, which no session repeats; bundled.OpResume and bundled.ChangeNumber remove the duplicates instead.
+// serial, which no session repeats; descriptor.OpResume and descriptor.ChangeNumber remove the duplicates instead.
 
 // tableState is stored as JSON in the identity of a partition.
 type tableState struct {
-	// ID is a hash of bundled.CapturedTable.ID.
+	// ID is a hash of descriptor.CapturedTable.ID.
 	ID uint64 `json:"id"`
 	// Signature, Parts and Seek are those under which the snapshot began; see snapshots.adopt.
 	Signature uint64         `json:"signature,omitempty"`
@@ -89,14 +89,14 @@ func newSnapshots(r sdk.SourceRequest, in *stream) (*snapshots, error) {
 		targets: map[uint32]*relationTargets{}, lastPartition: capture.StreamPartition,
 	}
 	s.lookups.settings = in.lookups.settings.with(snapshotSettings)
-	text := r.Options[bundled.TablesOption]
+	text := r.Options[descriptor.TablesOption]
 	if text == "" {
-		if len(r.Partitions) == 0 && (r.Options[bundled.SnapshotOption] != "true" || len(r.Position) > 0) {
+		if len(r.Partitions) == 0 && (r.Options[descriptor.SnapshotOption] != "true" || len(r.Position) > 0) {
 			return nil, nil
 		}
 		return s, nil
 	}
-	var tables []bundled.CapturedTable
+	var tables []descriptor.CapturedTable
 	if json.Unmarshal([]byte(text), &tables) != nil {
 		return nil, sdk.Definitive(errors.New("the option 'tables' is malformed; only CREATE TABLE should set it"))
 	}
@@ -121,7 +121,7 @@ func (s *snapshots) open(ctx context.Context, r sdk.SourceRequest, stored []sdk.
 	}
 	err = s.lookups.use(ctx, func(ctx context.Context) (err error) {
 		s.writers, err = s.lookups.readWriters(ctx)
-		if err == nil && !s.keyed && r.Options[bundled.SnapshotOption] == "true" {
+		if err == nil && !s.keyed && r.Options[descriptor.SnapshotOption] == "true" {
 			s.tables, err = s.lookups.publishedTables(ctx)
 		}
 		if err != nil {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/nervix-go/nervix/connectors/database/capture"
 	"github.com/nervix-go/nervix/connectors/postgres/pgoutput"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
 
@@ -39,7 +39,7 @@ func TestChunkFollowsTheChangesThatItDidNotSee(t *testing.T) {
 	table.Snapshot, table.plan.definition = true, definition
 	for _, name := range []string{"k", "n", "big"} {
 		definition.AddColumn(name, oidInt4)
-		table.Columns = append(table.Columns, bundled.CapturedColumn{Name: name, Field: name, Member: name, Key: name == "k"})
+		table.Columns = append(table.Columns, descriptor.CapturedColumn{Name: name, Field: name, Member: name, Key: name == "k"})
 	}
 	definition.Columns[0].Key = true
 	c := &snapshotChunk{table: table, definition: definition, key: []int{0}, visibility: visibility{next: 8}, horizon: 21}
@@ -90,21 +90,21 @@ func TestLargestStateFitsAPartition(t *testing.T) {
 }
 
 func TestInexactValuesAreReported(t *testing.T) {
-	money := bundled.CapturedColumn{Name: "v", Form: bundled.FormNumber, Scale: new(2), Required: true}
-	date := bundled.CapturedColumn{Form: bundled.FormTime, Required: true}
+	money := descriptor.CapturedColumn{Name: "v", Form: descriptor.FormNumber, Scale: new(2), Required: true}
+	date := descriptor.CapturedColumn{Form: descriptor.FormTime, Required: true}
 	for _, c := range []struct {
-		column       bundled.CapturedColumn
+		column       descriptor.CapturedColumn
 		text         string
 		fails, warns bool
 	}{
 		{money, "123.4500", false, false}, {money, "{1.25,NULL,300}", false, false}, {money, "1.239", false, true},
 		{money, "NaN", true, false}, {date, "2026-01-02", false, false}, {date, "9999-12-31", true, false},
 		{date, "-infinity", true, false}, {date, "2000-01-01 BC", true, false},
-		{bundled.CapturedColumn{Form: bundled.FormTime}, "9999-12-31", false, false},
+		{descriptor.CapturedColumn{Form: descriptor.FormTime}, "9999-12-31", false, false},
 	} {
 		var s snapshots
 		layout := &tupleLayout{table: new(trackedSource), columns: []capture.Column{{CapturedColumn: &c.column}}}
-		problem := s.checkValues(layout, bundled.OpRead, tuple(c.text))
+		problem := s.checkValues(layout, descriptor.OpRead, tuple(c.text))
 		if (problem != "") != c.fails || (s.warnings != nil) != c.warns {
 			t.Errorf("%s: got %q and %d warnings", c.text, problem, len(s.warnings))
 		}

@@ -8,13 +8,13 @@ import (
 	"slices"
 
 	"github.com/nervix-go/nervix/connectors/database/capture"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
 
 // takesSnapshot reports whether a source creates its slot if that is missing. s may be nil.
 func (s *snapshots) takesSnapshot(r sdk.SourceRequest) bool {
-	return s != nil && (r.Options[bundled.SnapshotOption] == "true" ||
+	return s != nil && (r.Options[descriptor.SnapshotOption] == "true" ||
 		slices.ContainsFunc(s.tables, func(t *trackedSource) bool { return t.Snapshot }))
 }
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
 
@@ -21,7 +21,7 @@ func (s *source) prepare(
 	if err = streamSettings.apply(ctx, session, false); err != nil {
 		return opened, err
 	}
-	name, publication := r.Options[bundled.SlotOption], r.Options["publication"]
+	name, publication := r.Options[descriptor.SlotOption], r.Options["publication"]
 	encoding := session.ParameterStatus("server_encoding")
 	in.transcoder = newTranscoder(encoding)
 	in.lookups = lookups{config: s.sideConfig(in.conn.RemoteAddr()), settings: readerSettings(), publication: publication}

@@ -41,7 +41,7 @@ type target struct {
 	probeSQL string
 	// pendingTable is quoted, and has the schema qualifier of table.
 	pendingTable string
-	// copies has the quoted names of bundled.CopiesOption.
+	// copies has the quoted names of descriptor.CopiesOption.
 	copies []string
 }
 
@@ -57,10 +57,10 @@ func quoteAll(names []string, separator string) string {
 
 func newTarget(r sdk.SinkRequest) (*target, error) {
 	t := &target{
-		table:  quoteAll(bundled.SplitTableName(r.Options["table"]), "."),
+		table:  quoteAll(descriptor.SplitTableName(r.Options["table"]), "."),
 		values: slices.Clone(r.Values), action: r.Options["on_conflict"], createsTable: r.Target != nil, wanted: r.Target,
 	}
-	path := bundled.SplitTableName(r.Options["table"])
+	path := descriptor.SplitTableName(r.Options["table"])
 	path[len(path)-1] = "nervix_pending"
 	t.pendingTable = quoteAll(path, ".")
 	if at := r.ValueIndex(bundled.DeletedValue); at >= 0 {
@@ -69,9 +69,9 @@ func newTarget(r sdk.SinkRequest) (*target, error) {
 	if text := r.Options["conflict_columns"]; text != "" && json.Unmarshal([]byte(text), &t.keyNames) != nil {
 		return nil, errors.New(`conflict_columns must be a JSON array of names, such as ["id"]`)
 	}
-	_ = json.Unmarshal([]byte(r.Options[bundled.CopiesOption]), &t.copies) // it may be absent
+	_ = json.Unmarshal([]byte(r.Options[descriptor.CopiesOption]), &t.copies) // it may be absent
 	for i, name := range t.copies {
-		t.copies[i] = quoteAll(bundled.SplitTableName(name), ".")
+		t.copies[i] = quoteAll(descriptor.SplitTableName(name), ".")
 	}
 	t.buildClauses()
 	switch {

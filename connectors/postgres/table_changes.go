@@ -11,7 +11,7 @@ import (
 
 	"github.com/nervix-go/nervix/connectors/database/capture"
 	"github.com/nervix-go/nervix/connectors/postgres/pgoutput"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // relationTargets has the tables to which the changes of one relation belong.
@@ -208,7 +208,7 @@ func (s *snapshots) addChanges(
 	t := layout.table
 	if c.Op == "truncate" {
 		if c.Table.OID == t.plan.OID {
-			add(bundled.OpTruncate, number+1, nil)
+			add(descriptor.OpTruncate, number+1, nil)
 			t.truncated = true
 		} else { // only a snapshot can tell which rows the partition had
 			s.checkDue = true
@@ -230,7 +230,7 @@ func (s *snapshots) addChanges(
 	}
 	if after == "" { // a delete, unless the new row has no key
 		if moves {
-			add(bundled.OpDelete, number+1, c.Old)
+			add(descriptor.OpDelete, number+1, c.Old)
 		}
 		return exact && c.Op == "delete"
 	}
@@ -238,7 +238,7 @@ func (s *snapshots) addChanges(
 	// Omitted values come from the stored row. If there is none yet, the scan will bring the whole row,
 	// unless that moves to a key which the scan has passed. An insert omits values if an update makes a row
 	// pass the publication's filter. Under a deferrable key, another row may have replaced the stored one.
-	op, omits := bundled.OpUpsert, layout.omitted(c.Row) != nil
+	op, omits := descriptor.OpUpsert, layout.omitted(c.Row) != nil
 	_, awaited := t.lastReread[before]
 	unscanned := !t.state.Done && !t.state.Cursor.Ended
 	unusable := layout.incomplete || omits && (t.WholeRows || layout.omitsKey(c.Row))
@@ -248,10 +248,10 @@ func (s *snapshots) addChanges(
 		s.reread(t, after, e.Position)
 	}
 	if rereads || unscanned || awaited {
-		op = bundled.OpPatch
+		op = descriptor.OpPatch
 	}
 	if moves && (unusable || !t.plan.indirect) { // a change with row ids removes the old row itself
-		add(bundled.OpRekey, number, c.Old)
+		add(descriptor.OpRekey, number, c.Old)
 	}
 	if !unusable {
 		add(op, number+1, c.Row)
@@ -306,13 +306,13 @@ func (l *tupleLayout) appendChange(dst []byte, op int, number uint64, tuple []ca
 	dst, omits := capture.AppendValues(dst, l.columns, op, tuple)
 	if l.table.plan.indirect && tuple != nil {
 		after := pgoutput.KeyOf(tuple, l.key)
-		dst = append(dst, `,"`+bundled.ChangeOmitted+`":"`+bundled.RowIDs...)
+		dst = append(dst, `,"`+descriptor.ChangeOmitted+`":"`+descriptor.RowIDs...)
 		dst = append(appendRowID(dst, cmp.Or(before, after)), ',')
 		dst = append(appendRowID(dst, after), ',')
 		dst = append(dst, strings.Join(l.omitted(tuple), ",")...)
 		dst = append(dst, '"')
 	} else if omits {
-		dst = fmt.Appendf(dst, `,"%s":"%s"`, bundled.ChangeOmitted, strings.Join(l.omitted(tuple), ","))
+		dst = fmt.Appendf(dst, `,"%s":"%s"`, descriptor.ChangeOmitted, strings.Join(l.omitted(tuple), ","))
 	}
 	return append(dst, '}')
 }

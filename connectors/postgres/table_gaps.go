@@ -9,7 +9,7 @@ import (
 
 	"github.com/nervix-go/nervix/connectors/database/capture"
 	"github.com/nervix-go/nervix/connectors/postgres/pgoutput"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
 
@@ -55,7 +55,7 @@ func (t *trackedSource) mustWait(plan *tablePlan) bool {
 		return false
 	}
 	return slices.ContainsFunc(plan.Columns, func(c sourceColumn) bool {
-		declares := func(declared bundled.CapturedColumn) bool {
+		declares := func(declared descriptor.CapturedColumn) bool {
 			return strings.EqualFold(declared.Name, string(c.UTF8Name))
 		}
 		return t.state.Columns.has(c.Number) && !slices.ContainsFunc(t.Columns, declares)
@@ -200,7 +200,7 @@ func (s *snapshots) adopt(t *trackedSource, plan *tablePlan) {
 		}
 		s.invalidate(t, gap)
 		if s.keyed && t.Snapshot {
-			s.addControl(t.index+1, bundled.OpBeginSnapshot, 0)
+			s.addControl(t.index+1, descriptor.OpBeginSnapshot, 0)
 		}
 	}
 
@@ -276,7 +276,7 @@ func (s *snapshots) suspend(t *trackedSource, plan *tablePlan) {
 func (s *snapshots) setProblem(t *trackedSource, problem string) {
 	if t.problem != problem {
 		t.problem = problem
-		s.addNotice(&capture.Notice{Unread: map[string]string{bundled.SuspendedTable(t.Source): problem}})
+		s.addNotice(&capture.Notice{Unread: map[string]string{descriptor.SuspendedTable(t.Source): problem}})
 	}
 }
 

@@ -33,7 +33,7 @@ type keyPlan struct {
 	keyNames []string
 	// uniqueKey makes the declared key unique.
 	uniqueKey uniqueKey
-	// indirect means that the declared key is not rowKey, so changes carry bundled.RowIDs.
+	// indirect means that the declared key is not rowKey, so changes carry descriptor.RowIDs.
 	indirect bool
 	// deferrable means that rows can share the declared key within a transaction.
 	deferrable bool
@@ -190,7 +190,7 @@ func containsAll(set, subset []int) bool {
 // shortHash returns a nonzero hash that takes little of the limited room in a tableState.
 func shortHash(text string) uint32 { return max(uint32(xxh3.HashString(text)), 1) }
 
-// appendRowID appends the id of a row for bundled.RowIDs. Tables store it, so it must not change.
+// appendRowID appends the id of a row for descriptor.RowIDs. Tables store it, so it must not change.
 func appendRowID(dst []byte, key pgoutput.Key) []byte {
 	digest := sha256.Sum256([]byte(key))
 	return base64.RawURLEncoding.AppendEncode(dst, digest[:16])

@@ -9,13 +9,14 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/registry"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // captureStatus is part of the description of an ingestor that follows the tables of a database.
 type captureStatus struct {
-	// CatalogHash is empty until the source has reported its status.
+	// CatalogHash and Snapshot are both empty until the source has reported its status.
 	CatalogHash string `json:"catalog_hash"`
+	Snapshot    string
 	Unread      []struct{ Path, Reason string }
 }
 
@@ -34,14 +35,14 @@ func (ld *Leader) captureWarnings(name ident.Domain) (warnings []registry.Notice
 	at, _ := ld.preflight.Read(d) // an unreadable domain has not started
 	for def := range at.Catalog.OfKind(ident.KindIngestor) {
 		options := def.(*ast.CreateIngestor).Source.Options.Texts()
-		if !ast.IsGenerated(def) || ld.cfg.Sources == nil || options[bundled.TablesOption] == "" ||
-			options[bundled.SlotOption] != "" {
+		if !ast.IsGenerated(def) || ld.cfg.Sources == nil || options[descriptor.TablesOption] == "" ||
+			options[descriptor.SlotOption] != "" || !at.Catalog.Client(def).Traits().Captures {
 			continue
 		}
 		var status captureStatus
 		for range osclock.Ticks(ctx, 10*time.Millisecond) {
 			status, _ = statusOf[captureStatus](ctx, ld.core, at.Catalog.Ref(def)) // asked again until the timeout
-			if status.CatalogHash != "" {
+			if status.CatalogHash != "" || status.Snapshot != "" {
 				break
 			}
 		}

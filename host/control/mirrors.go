@@ -22,7 +22,6 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/plugins/descriptor"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
 
 const (
@@ -185,7 +184,7 @@ func (in *refreshInputs) findLosses(d *registry.Domain, tables []*ast.CreateTabl
 	for _, t := range tables {
 		tally := tallies[d.MarkObject(registry.Key{Kind: ident.KindTable, Name: t.DefName()})]
 		isInexact := func(c descriptor.SourceColumn) bool {
-			return warnings[bundled.InexactColumn(t.Inferred.Source, c.Name)]
+			return warnings[descriptor.InexactColumn(t.Inferred.Source, c.Name)]
 		}
 		if tally.NulledValues > 0 || len(warnings) > 0 && slices.ContainsFunc(t.Inferred.Columns, isInexact) {
 			in.unfitValues = append(in.unfitValues, t.DefName())

@@ -14,7 +14,7 @@ import (
 	"github.com/nervix-go/nervix/host/observe/describe"
 	"github.com/nervix-go/nervix/host/operator/runtime"
 	"github.com/nervix-go/nervix/host/registry"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // observeIngestor adds one subtask of an ingestor to DESCRIBE, whether or not it runs.
@@ -52,9 +52,9 @@ func (in inspection) observeIngestor(ref ident.Ref, into *describe.Observation) 
 		if !o.StoresPositions && !in.task.Subtask.Parallel() {
 			in.addAssignment(plan, seen)
 		}
-	} else if o.Partitioned && plan.Source.Options[bundled.SlotOption] != "" {
+	} else if o.Partitioned && plan.Source.Options[descriptor.SlotOption] != "" {
 		for _, p := range partitions { // the others are chunks of a snapshot
-			if p.Name == plan.Source.Options[bundled.SlotOption] {
+			if p.Name == plan.Source.Options[descriptor.SlotOption] {
 				seen.Position = storedPosition(p.Position, fields)
 			}
 		}
@@ -77,7 +77,7 @@ func (in inspection) observeIngestor(ref ident.Ref, into *describe.Observation) 
 func (in inspection) stoppedIngestor(plan *model.Ingestor, fields []string) *describe.IngestorObservation {
 	seen, failure := &describe.IngestorObservation{}, in.e.Failure(in.d.Name)
 	if in.d.Status != registry.Running {
-		partition := cmp.Or(plan.Source.Options["path"], plan.Source.Options[bundled.SlotOption])
+		partition := cmp.Or(plan.Source.Options["path"], plan.Source.Options[descriptor.SlotOption])
 		position, err := in.e.positions.Position(sourcepos.SubtaskKey(in.d, in.task), partition)
 		seen.Position, failure = storedPosition(position, fields), cmp.Or(failure, err)
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/operator/connector"
 	"github.com/nervix-go/nervix/host/storage/state"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // gatherTimeout is how long a source that is being opened waits for the positions of other subtasks.
@@ -40,7 +40,7 @@ func (s site) handover(plan *model.Ingestor, key state.PositionKey) *connector.H
 	h := s.domain.History(keyOf(s.ref))
 	// A table with a key needs its whole topic, whatever the group's offsets or START AT say. Each event
 	// that leaves it without rows therefore counts as a handover.
-	feedsTable := plan.Source.Options[bundled.UpsertsOption] != ""
+	feedsTable := plan.Source.Options[descriptor.UpsertsOption] != ""
 	if feedsTable {
 		h.Revision = max(h.Revision, s.created, s.domain.Seek.Revision)
 	}
@@ -78,7 +78,7 @@ func (s site) handover(plan *model.Ingestor, key state.PositionKey) *connector.H
 //
 // For captured tables, it reports whether the ingestor replaces an earlier one, as after RESET INGESTOR.
 func (s site) hasRead(plan *model.Ingestor) bool {
-	if plan.Source.Options[bundled.TablesOption] != "" {
+	if plan.Source.CapturesTables() {
 		table := s.domain.Definitions.At(keyOf(s.graph.Catalog().Declared(s.ref)))
 		return table != nil && table.Created < s.created
 	}

@@ -15,14 +15,14 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/observe/describe"
 	"github.com/nervix-go/nervix/host/operator/connector"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // history returns connector.SourcePlan.History for the first subtask on this node of an ingestor that may
 // have to read a table again, and nil for any other.
 func (s site) history(plan *model.Ingestor) func() []connector.Partition {
 	e, d, definitions := s.x.engine, s.domain, s.graph.Catalog()
-	isCompacted := plan.Source.Traits.Handover && plan.Source.Options[bundled.UpsertsOption] != ""
+	isCompacted := plan.Source.Traits.Handover && plan.Source.Options[descriptor.UpsertsOption] != ""
 	if !ast.IsGenerated(plan.Definition) || !plan.Source.Traits.Replayable || isCompacted {
 		return nil
 	}

@@ -21,7 +21,7 @@ type builder struct {
 	prints fingerprints
 	// broken holds definitions that name something that does not exist.
 	broken map[ident.Ref]bool
-	// copies caches bundled.CopiesOption by client.
+	// copies caches descriptor.CopiesOption by client.
 	copies map[ident.Name]string
 }
 
@@ -175,7 +175,7 @@ func (b *builder) unknown(r *report, reference ast.Reference) {
 
 // withArticle puts "a" or "an" before an upper-case keyword.
 func withArticle(keyword string) string {
-	if strings.IndexAny(keyword, "AEIO") == 0 || keyword == string(ast.ClientHTTP) {
+	if strings.IndexAny(keyword, "AEIO") == 0 || keyword == "HTTP" {
 		return "an " + keyword
 	}
 	return "a " + keyword

@@ -12,7 +12,7 @@ import (
 )
 
 // TableChanges is the part of a ResultTable that concerns APPLY CHANGES. Its input has the columns, and
-// then the operation, number, omitted fields and record key of package bundled. Its first route takes the
+// then the operation, number, omitted fields and record key of package descriptor. Its first route takes the
 // changes of each key, and its second is a feed for views.
 type TableChanges struct {
 	// Partitioned means that the changes are Kafka records, which are in order only within a partition.

@@ -16,12 +16,12 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
 	"github.com/nervix-go/nervix/host/sql/sqlapi"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // readsRecords reports whether the source of a table has record keys, tombstones and partitions.
 func readsRecords(table *ast.CreateTable) bool {
-	return table.Source.Form.HasSourceOption(bundled.UpsertsOption)
+	return table.Source.Form.HasSourceOption(descriptor.UpsertsOption)
 }
 
 // rowCodec is like codec, but also decodes the JSON columns of a table.
@@ -48,7 +48,8 @@ func (n *node) ingestorCodec(def *ast.CreateIngestor) *Codec {
 		return rows
 	}
 	flattened := deletesFlattened(table, rows)
-	if !sqlapi.DecodesChanges(table) && !flattened {
+	keyDeletes := n.takesKeyDeletes(table, rows)
+	if !sqlapi.DecodesChanges(table) && !flattened && !keyDeletes {
 		return rows
 	}
 	schema := changecodec.Schema(rows.Schema)
@@ -64,21 +65,24 @@ func (n *node) ingestorCodec(def *ast.CreateIngestor) *Codec {
 			changes.Payloads = codec.Format{Name: "avro", Framing: framing.Avro}
 		}
 		if readsRecords(table) {
-			changes.Payloads.Message = bundled.DebeziumMessage
+			changes.Payloads.Message = descriptor.DebeziumMessage
 		}
 		return changes
 	}
 
-	// Under LOG the ingestor rejects each change that lacks a required column; see nullInvalidValues.
-	changes.Snapshots = flattened && table.Source.Form == "" && rows.NewDecoderFor != nil &&
-		ast.ErrorPolicyOf(table).Policy != ast.PolicyLog
+	isJSON := flattened && rows.NewDecoderFor != nil
+	changes.Snapshots = keyDeletes || isJSON && table.Source.Form == ""
+	relaxed := types.NewSchema(schema.Name(), schema.Fields()[:rows.Schema.Len()])
 	extend := func(d codec.Decoder) codec.Decoder {
 		o := changecodec.UpsertOptions{
 			Tombstones: readsRecords(table), Flattened: flattened, Format: rows.Payloads, Columns: columns,
 			Snapshots: changes.Snapshots,
 		}
-		if flattened && rows.NewDecoderFor != nil {
-			o.Relaxed = rows.NewDecoderFor(types.NewSchema(schema.Name(), schema.Fields()[:rows.Schema.Len()]))
+		if isJSON {
+			o.Relaxed = rows.NewDecoderFor(relaxed)
+		} else if keyDeletes {
+			keys, _ := inlineFormats[ast.InlineJSON].inline(relaxed, true) // takesKeyDeletes has bound the fields
+			o.Keys = keys.NewDecoder()
 		}
 		return changecodec.NewUpserts(d, schema, o)
 	}
@@ -93,16 +97,28 @@ func (n *node) ingestorCodec(def *ast.CreateIngestor) *Codec {
 	return changes
 }
 
+// takesKeyDeletes reports whether a table follows descriptor.Traits.KeyDeletes. One that reads a marker of
+// deletes itself does not.
+func (n *node) takesKeyDeletes(table *ast.CreateTable, rows *Codec) bool {
+	if !n.b.c.now.Client(table).Traits().KeyDeletes || sqlapi.DecodesChanges(table) || readsMarker(table, rows) {
+		return false
+	}
+	_, mismatches := inlineFormats[ast.InlineJSON].inline(rows.Schema, true)
+	return len(mismatches) == 0 && !rows.Columnar
+}
+
 // deletesFlattened reports whether a table applies the deletes among Debezium's flattened events, although
 // its format is plain JSON or Avro. One that reads their marker keeps such rows, to filter them itself.
 func deletesFlattened(table *ast.CreateTable, rows *Codec) bool {
-	if !slices.Contains([]string{"JSON", "WIRE JSON", "WIRE AVRO"}, rows.Format) {
-		return false
-	}
-	return !slices.ContainsFunc(rows.Schema.Fields(), func(f types.Field) bool {
+	return slices.Contains([]string{"JSON", "WIRE JSON", "WIRE AVRO"}, rows.Format) && !readsMarker(table, rows)
+}
+
+// readsMarker reports whether a table uses a field that marks a delete, or that describes a change.
+func readsMarker(table *ast.CreateTable, rows *Codec) bool {
+	return slices.ContainsFunc(rows.Schema.Fields(), func(f types.Field) bool {
 		declared, operand := columnUse(table, f)
 		isMarker := slices.Contains(changecodec.DeleteMarkers, f.External())
-		return isMarker && (declared != nil || operand) || f.Name == bundled.ChangeOp || f.Name == bundled.ChangeOmitted
+		return isMarker && (declared != nil || operand) || f.Name == descriptor.ChangeOp || f.Name == descriptor.ChangeOmitted
 	})
 }
 
@@ -145,11 +161,11 @@ func (n *node) ingestorRoutes(def *ast.CreateIngestor, plan *Ingestor) (complete
 	}
 	route := def.Routes[0]
 	if plan.Codec.Plain != nil {
-		route.Construct = withAssignment(route.Construct, bundled.ChangeOp, "input."+bundled.ChangeOp)
-		route.Construct = withAssignment(route.Construct, bundled.ChangeOmitted, "input."+bundled.ChangeOmitted)
+		route.Construct = withAssignment(route.Construct, descriptor.ChangeOp, "input."+descriptor.ChangeOp)
+		route.Construct = withAssignment(route.Construct, descriptor.ChangeOmitted, "input."+descriptor.ChangeOmitted)
 	}
 	if readsRecords(table) {
-		route.Construct = withAssignment(route.Construct, bundled.ChangeNumber, fmt.Sprintf(
+		route.Construct = withAssignment(route.Construct, descriptor.ChangeNumber, fmt.Sprintf(
 			"to_unix('millisecond', metadata.timestamp) * %d + CAST(metadata.partition AS I64) + 1",
 			1<<changecodec.PartitionBits))
 	}

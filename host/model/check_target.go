@@ -17,7 +17,6 @@ import (
 	"github.com/nervix-go/nervix/host/model/sinkid"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/plugins/descriptor"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
 
 // mirrorConnections is the number of connections that the emitters of mirrors share, unless their client has
@@ -40,7 +39,7 @@ func (n *node) sinkTarget(def *ast.CreateEmitter, plan *Emitter) {
 		pooled.PoolMax = cmp.Or(pooled.PoolMax, mirrorConnections)
 		plan.Client = &pooled
 		if r := plan.Sink.Target.Replacement; r.Filling() {
-			path := bundled.SplitTableName(plan.Sink.Options[bundled.TableOption])
+			path := descriptor.SplitTableName(plan.Sink.Options[descriptor.TableOption])
 			target := *plan.Sink.Target // a retired emitter shares it
 			target.OldCopy = path[len(path)-1]
 			plan.Sink.Target = &target
@@ -158,7 +157,7 @@ func (c *candidate) countTargetResets() {
 func (n *node) inferredInput(def *ast.CreateEmitter) (kind string, columns map[string]descriptor.SourceColumn) {
 	c := n.b.c
 	table, ok := c.now.Find(c.ref(ident.KindTable, def.Inputs.From[0].Relay.Name)).(*ast.CreateTable)
-	if !ok || table.Inferred == nil || len(def.Inputs.From) > 1 {
+	if !ok || table.Inferred == nil || len(def.Inputs.From) > 1 || c.now.Client(table) == nil {
 		return "", nil
 	}
 	columns = map[string]descriptor.SourceColumn{}
@@ -170,7 +169,7 @@ func (n *node) inferredInput(def *ast.CreateEmitter) (kind string, columns map[s
 			delete(columns, column.Name.Text)
 		}
 	}
-	return table.Source.Form.Kind(), columns
+	return c.now.Client(table).Type.Kind(), columns
 }
 
 // sqlScalarNames has the types whose names differ between NSPL and SQL.

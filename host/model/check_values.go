@@ -83,25 +83,19 @@ func (n *node) sinkValues(def *ast.CreateEmitter, plan *Emitter, terms *descript
 
 // sinkTakesDates reports whether the connector treats a DATE like the DATETIME of its midnight, in any year.
 func (n *node) sinkTakesDates() bool {
-	client := n.b.c.now.Client(n.e.def)
-	return !client.Plugin && client.Traits().Dates
+	return n.b.c.now.Client(n.e.def).Traits().Dates
 }
 
 // sinkTakesNested reports whether the connector takes decimals, lists, structs and maps as such.
 func (n *node) sinkTakesNested() bool {
-	client := n.b.c.now.Client(n.e.def)
-	return !isPlugin(client) || client.Traits().NestedValues
-}
-
-func isPlugin(client *ast.CreateClient) bool {
-	return client.Plugin || client.Type.Short().Descriptor == nil
+	return n.b.c.now.Client(n.e.def).Traits().NestedValues
 }
 
 // valueAsText compiles a value again as a STRING, for a receiver that lacks its type: the connector protocol
-// promises plugins no other types than they were built with. A nested value becomes JSON for a plugin,
-// and is otherwise rejected.
+// promises plugins no other types than they were built with. A nested value becomes JSON for a sink
+// without NestedValues, and is otherwise rejected.
 func (n *node) valueAsText(c *Computed, e ast.Expr, field types.Field, plan *Emitter, receiver string) types.Field {
-	if field.Type.IsNested() && isPlugin(n.b.c.now.Client(n.e.def)) {
+	if field.Type.IsNested() && !n.sinkTakesNested() {
 		row := types.NewSchema("value", []types.Field{{Name: JSONField, Type: field.Type, Optional: true}})
 		c.JSON, _ = jsoncodec.BindSchema(row) // nil if JSON cannot hold the type
 	}

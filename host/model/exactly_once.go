@@ -15,7 +15,6 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/print"
 	"github.com/nervix-go/nervix/plugins/descriptor"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
 
 // InstalledConnectors supplies the descriptor of an installed connector, or nil. Without this option
@@ -154,7 +153,7 @@ func (b *builder) checkExactlyOnce(paths [][]ident.Ref) {
 func (b *builder) sinkObstacle(e *Emitter) (reason, hint string) {
 	client := b.c.now.Client(e.Definition)
 	d, known := b.c.currentDescriptor(client)
-	parquet := bundled.Parquet(client.Type.Kind())
+	parquet := client.Type.Parquet()
 	switch {
 	case known && (d == nil || d.Sink == nil || !d.Sink.Tokens):
 		return "the " + string(cmp.Or(e.Definition.Sink.Form, client.Type)) + " sink does not support it",

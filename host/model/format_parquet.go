@@ -22,7 +22,6 @@ import (
 	"github.com/nervix-go/nervix/host/model/retired"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/plugins/descriptor"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
 
 // parquetFormat leaves the files to a connector of its own, which exchanges columns with the node.
@@ -120,7 +119,7 @@ func holdsTimes(t arrow.DataType) bool {
 // parquetTerms returns the descriptor that takes the place of the client's if the codec is FROM PARQUET.
 // It reports an error and returns nil if the client cannot have that format.
 func (n *node) parquetTerms(client *ast.CreateClient) *descriptor.Descriptor {
-	d := bundled.Parquet(client.Type.Kind())
+	d := client.Type.Parquet()
 	if d == nil || client.Plugin {
 		n.r.at(fault.StageCheck, fault.ModelCodec, catalog.CodingOf(n.e.def).Span,
 			"PARQUET is a format of whole files, so it needs a FILE or S3 source or sink", "use JSON, CSV, AVRO or PROTOBUF here")

@@ -111,3 +111,8 @@ type Timestamp struct {
 	// advance the watermark.
 	Filter *expr.Program
 }
+
+// CapturesTables reports whether the source sends the changes of the tables in descriptor.TablesOption.
+func (s *Source) CapturesTables() bool {
+	return s.Traits.Captures && s.Options[descriptor.TablesOption] != ""
+}

@@ -12,7 +12,7 @@ import (
 	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/model/sinkid"
 	"github.com/nervix-go/nervix/host/nspl/ast"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // KeyedSink describes an emitter whose sink stores the rows of an updating view by key. Such a sink keeps
@@ -51,7 +51,7 @@ func LosesStoredChanges(before, after catalog.Catalog, emitter *ast.CreateEmitte
 	return astutil.Shape(stored) != astutil.Shape(current[:min(len(stored), len(current))])
 }
 
-// sinkCopies sets bundled.CopiesOption. The fingerprint omits it, so that adding an emitter restarts no other.
+// sinkCopies sets descriptor.CopiesOption. The fingerprint omits it, so that adding an emitter restarts no other.
 func (n *node) sinkCopies(def *ast.CreateEmitter, plan *Emitter) {
 	if plan.Changes == nil || plan.Policy.Kind != PolicyWarn || !plan.Sink.Traits.PendingCopies {
 		return
@@ -60,7 +60,7 @@ func (n *node) sinkCopies(def *ast.CreateEmitter, plan *Emitter) {
 	if n.b.copies[client.Name] == "" {
 		n.b.copies[client.Name] = keyedTablesOf(n.b.c.now, client)
 	}
-	plan.Sink.Options[bundled.CopiesOption] = n.b.copies[client.Name]
+	plan.Sink.Options[descriptor.CopiesOption] = n.b.copies[client.Name]
 }
 
 // keyedTablesOf returns the tables to which the emitters of a client apply changes, as a JSON array.

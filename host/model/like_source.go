@@ -15,7 +15,6 @@ import (
 	"github.com/nervix-go/nervix/host/model/mirrors"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/plugins/descriptor"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
 
 // A check without a node cannot ask the source. A table with LIKE SOURCE is then unresolved: it is in
@@ -66,13 +65,15 @@ func (c *candidate) describeTable(table *ast.CreateTable) (*descriptor.SourceTab
 		return c.describeMessage(table)
 	}
 	query, errs := infer.QueryFor(c.now, table.Source.Connection)
-	parquet := bundled.Parquet(query.Kind) // not nil for files and objects
+	parquet := c.now.Client(table).Type.Parquet() // not nil for files and objects
 	format, span := table.Decode.Format, table.Like.Span
 	sampled := (parquet != nil || readsRecords(table)) && (format == ast.InlineJSON || format == ast.InlineCSV)
 	switch {
 	case errs != nil:
 		return nil, errs
-	case table.Captured() && query.Options[bundled.TableOption] == "":
+	case table.Captured() && !c.now.Client(table).Traits().Captures:
+		return nil, missingDecode(table)
+	case table.Captured() && query.Options[descriptor.TableOption] == "":
 		return nil, infer.SourceError(table.Source.Span, "the table does not name its source table", "add SNAPSHOT TABLE 'name'")
 	case readsRecords(table) && !usesRegistry(format) && format != ast.InlineJSON:
 		return nil, infer.SourceError(table.Decode.Span, "LIKE SOURCE cannot infer the columns of a topic in this format",

@@ -8,7 +8,6 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/plugins/descriptor"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
 
 // BoundedIngestor returns a plan that reads what the source of an append-only table holds now, and
@@ -34,8 +33,8 @@ func (g *Graph) BoundedIngestor(name ident.Name) *Ingestor {
 	}
 	switch {
 	case source.Terms.Finite:
-	case table.Source.Form.HasSourceOption(bundled.BoundedOption):
-		source.Options[bundled.BoundedOption] = "true"
+	case source.Traits.Bounded:
+		source.Options[descriptor.BoundedOption] = "true"
 	default:
 		return nil
 	}

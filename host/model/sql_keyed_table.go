@@ -3,25 +3,29 @@
 package model
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"slices"
+	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model/astutil"
 	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/model/generations"
+	"github.com/nervix-go/nervix/host/model/infer"
 	"github.com/nervix-go/nervix/host/model/mirrors"
 	"github.com/nervix-go/nervix/host/model/sqlparts"
 	"github.com/nervix-go/nervix/host/nspl/ast"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // compileKeyedTable compiles a table with a key unless it is unchanged. compileCaptures adds the ingestor of
-// a PostgreSQL table later.
+// a captured table later.
 func (c *candidate) compileKeyedTable(ref ident.Ref, table *ast.CreateTable) *generations.Outcome {
 	old, _ := c.base.Find(ref).(*ast.CreateTable)
-	if errs := c.checkSharedSlot(table); errs != nil {
+	if errs := c.checkCaptured(table); errs != nil {
 		return &generations.Outcome{Errors: errs}
 	}
 	out := c.tableParts(ref, old, table)
@@ -31,7 +35,7 @@ func (c *candidate) compileKeyedTable(ref ident.Ref, table *ast.CreateTable) *ge
 	}
 	if table.Captured() && table.Parallelism.Count() > 1 {
 		out.Warnings = append(out.Warnings, fault.At(fault.StagePlan, fault.SQLUnsupported, table.Parallelism.Span,
-			"PARALLELISM has no effect on a "+table.Source.Form.Traits().SystemName+
+			"PARALLELISM has no effect on a "+cmp.Or(c.now.Client(table).Traits().SystemName, "captured")+
 				" table, whose changes are applied in order", "set it on the views"))
 	}
 	if old != nil {
@@ -66,7 +70,7 @@ func (c *candidate) compileKeyedTable(ref ident.Ref, table *ast.CreateTable) *ge
 func (c *candidate) keyedResetReason(old, next *ast.CreateTable) string {
 	ingestor := c.ref(ident.KindIngestor, next.DefName())
 	added := generations.AddedColumns(old, next)
-	sourceTable := func(t *ast.CreateTable) string { return t.Source.Options.Texts()[bundled.TableOption] }
+	sourceTable := func(t *ast.CreateTable) string { return t.Source.Options.Texts()[descriptor.TableOption] }
 	switch {
 	case old.Writable:
 		return recreatedReason
@@ -124,19 +128,33 @@ func (c *candidate) recordSerial() {
 	}
 }
 
-// replicationSlot identifies a slot within a domain.
+// replicationSlot identifies the captured tables of a domain that share an ingestor.
 type replicationSlot struct {
 	client ident.Name
-	name   string
+	// name is descriptor.SlotOption. Without one, options has those that the tables must agree in.
+	name, options string
 }
 
-// capturedSlot returns the slot of a PostgreSQL table with a key, and otherwise zero. def may be nil.
+// capturedSlot returns the slot of a captured table, and otherwise zero. def may be nil.
 func capturedSlot(def ast.Definition) replicationSlot {
 	table := ast.AsKeyedTable(def)
 	if table == nil || !table.Captured() {
 		return replicationSlot{}
 	}
-	return replicationSlot{table.Source.Client.Name, table.Source.Options.Texts()[bundled.SlotOption]}
+	options := sharedOptions(table)
+	slot := replicationSlot{client: table.Source.Client.Name, name: options[descriptor.SlotOption]}
+	if slot.name == "" && len(options) > 0 {
+		slot.options = fmt.Sprintf("%q", options)
+	}
+	return slot
+}
+
+// sharedOptions returns the options of a captured table that its ingestor gets.
+func sharedOptions(table *ast.CreateTable) map[string]string {
+	options := table.Source.Options.Texts()
+	delete(options, descriptor.TableOption)
+	delete(options, descriptor.SnapshotOption)
+	return options
 }
 
 // tablesOf returns the tables that share a slot, by name. The zero slot has none.
@@ -150,18 +168,32 @@ func tablesOf(definitions catalog.Catalog, slot replicationSlot) (tables []*ast.
 	return tables
 }
 
-// checkSharedSlot rejects a table whose slot another one reads with a different publication. A Run skips the
-// check, because its later statements may change the other table.
-func (c *candidate) checkSharedSlot(table *ast.CreateTable) fault.Diagnostics {
-	publication := func(t *ast.CreateTable) string { return t.Source.Options.Texts()["publication"] }
+// checkCaptured rejects a captured table if its connector cannot capture, or if another table reads its slot
+// with other options. A Run skips the latter check, because its later statements may change the other table.
+func (c *candidate) checkCaptured(table *ast.CreateTable) fault.Diagnostics {
+	client := c.now.Client(table)
+	if table.Source.Form == "" && table.Captured() && client.Terms() != nil && !client.Traits().Captures {
+		return missingDecode(table)
+	}
+	own := sharedOptions(table)
 	for _, other := range tablesOf(c.now, capturedSlot(table)) {
-		if publication(other) != publication(table) && !c.early {
-			return fault.Diagnostics{fault.At(fault.StageCheck, fault.ModelOption, table.Source.Span,
-				"TABLE "+string(other.DefName())+" reads the same slot with another publication",
-				"add both source tables to one publication, or use another slot")}
+		theirs := sharedOptions(other)
+		for _, key := range slices.Concat(slices.Sorted(maps.Keys(own)), slices.Sorted(maps.Keys(theirs))) {
+			if own[key] != theirs[key] && !c.early {
+				return fault.Diagnostics{fault.At(fault.StageCheck, fault.ModelOption, table.Source.Span,
+					"TABLE "+string(other.DefName())+" reads the same slot with another "+key,
+					"read both source tables with one "+key+", or use another slot")}
+			}
 		}
 	}
 	return nil
+}
+
+// missingDecode is the error for a table FROM PLUGIN that has no DECODE, although its connector needs one.
+func missingDecode(table *ast.CreateTable) fault.Diagnostics {
+	return infer.SourceError(table.Source.Span,
+		"the table needs DECODE, because the connector of CLIENT "+string(table.Source.Client.Name)+" does not capture tables",
+		"name the format after the source, as in DECODE JSON")
 }
 
 // compileCaptures updates the ingestors of all slots if a table is among the changed objects.
@@ -240,6 +272,7 @@ func (c *candidate) keepsCapture(slot replicationSlot, tables []*ast.CreateTable
 func AbandonedSlots(before, after catalog.Catalog) (warnings []string) {
 	kept := slotsOf(after)
 	for _, slot := range slotsOf(before) {
+		client := before.Find(ident.Ref{Kind: ident.KindClient, Name: slot.client}).(*ast.CreateClient)
 		// The client may have been replaced with one for the same server.
 		if slices.ContainsFunc(kept, func(k replicationSlot) bool {
 			return k == slot || k.name == slot.name && !slices.Contains(slotsOf(before), k)
@@ -247,7 +280,8 @@ func AbandonedSlots(before, after catalog.Catalog) (warnings []string) {
 			continue
 		}
 		warnings = append(warnings, fmt.Sprintf("the replication slot '%s' is left behind on the server of CLIENT %s, "+
-			"which keeps its log until you run SELECT pg_drop_replication_slot('%[1]s')", slot.name, slot.client))
+			"which keeps its log until you %s", slot.name, slot.client,
+			strings.ReplaceAll(client.Traits().SlotCleanup, "{slot}", slot.name)))
 	}
 	return warnings
 }
@@ -265,9 +299,9 @@ func (c *Candidate) AbandonedSlots(before catalog.Catalog) []string {
 func slotsOf(definitions catalog.Catalog) (slots []replicationSlot) {
 	for def := range definitions.OfKind(ident.KindIngestor) {
 		source := def.(*ast.CreateIngestor).Source
-		name := source.Options.Find(bundled.SlotOption)
-		if name != nil && definitions.Client(def).Type.HasSourceOption(bundled.SlotOption) {
-			slots = append(slots, replicationSlot{source.Client.Name, name.Text})
+		name := source.Options.Find(descriptor.SlotOption)
+		if name != nil && definitions.Client(def).Traits().SlotCleanup != "" {
+			slots = append(slots, replicationSlot{client: source.Client.Name, name: name.Text})
 		}
 	}
 	return slots

@@ -128,7 +128,7 @@ func (b *builder) warnOfInexactCounting(r *report, e *entry) {
 	for _, ref := range slices.Compact(above) {
 		ingestor := b.c.now.Find(ref)
 		client := b.c.now.Client(ingestor)
-		if client == nil || !isPlugin(client) || keyedOwner(b.c.now, ingestor) != nil {
+		if client == nil || client.IsBundled() || keyedOwner(b.c.now, ingestor) != nil {
 			continue
 		}
 		d, _ := b.c.currentDescriptor(client)

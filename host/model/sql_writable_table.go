@@ -10,7 +10,7 @@ import (
 	"github.com/nervix-go/nervix/host/model/astutil"
 	"github.com/nervix-go/nervix/host/model/generations"
 	"github.com/nervix-go/nervix/host/nspl/ast"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // A writable table is a table with a key whose changes come from the write log of its domain:
@@ -132,7 +132,7 @@ func writeLogDefinition(table ident.Name) *ast.CreateExpander {
 	log.Generated = &ast.Generated{Owner: ast.Object{Kind: ident.KindTable, Name: table}, WriteLog: true}
 
 	// The syntax requires one assignment. node.writeLog adds those of the other fields.
-	op := ast.Ident{Name: bundled.ChangeOp}
+	op := ast.Ident{Name: descriptor.ChangeOp}
 	log.Routes = []ast.Route{{
 		To:        ast.Ident{Name: table + ast.ChangesSuffix},
 		Construct: ast.Construct{Set: []ast.Assignment{{Field: op, Value: &ast.Path{Scope: ast.ScopeInput, Field: op}}}},

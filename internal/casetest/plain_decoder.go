@@ -14,7 +14,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // plainLayout marks a payload that is not in the format of its table, but a JSON object with the fields
@@ -24,7 +24,7 @@ const plainLayout = "\xffplain row"
 // acceptPlainRows extends the ingestor of a table to read payloads with plainLayout.
 func acceptPlainRows(g *model.Graph, plan *model.Ingestor) {
 	original, extended := plan.Codec, *plan.Codec
-	_, hasOp := original.Schema.Index(bundled.ChangeOp)
+	_, hasOp := original.Schema.Index(descriptor.ChangeOp)
 	addsOp := !hasOp && ast.AsKeyedTable(g.Catalog().Find(ast.OwnerOf(plan.Definition).In(g.Domain))) != nil
 	if addsOp {
 		// The source has no deletes, so the route sets a constant operation. Let it read a new field.
@@ -32,10 +32,10 @@ func acceptPlainRows(g *model.Graph, plan *model.Ingestor) {
 		for i := range fields {
 			fields[i].Optional = true // a delete has only the key
 		}
-		op := types.Field{Name: bundled.ChangeOp, Type: types.Of(types.I64)}
+		op := types.Field{Name: descriptor.ChangeOp, Type: types.Of(types.I64)}
 		extended.Schema = types.NewSchema(original.Schema.Name(), append(fields, op))
 		route := &plan.Routes[0]
-		target, _ := route.Relay.Schema.Index(bundled.ChangeOp)
+		target, _ := route.Relay.Schema.Index(descriptor.ChangeOp)
 		route.Construct = route.Construct.WithCopy(target, len(fields))
 	}
 	plain := jsonCodec(extended.Schema)
@@ -48,7 +48,7 @@ func acceptPlainRows(g *model.Graph, plan *model.Ingestor) {
 // tableDecoder selects one of two decoders by the layout.
 type tableDecoder struct {
 	original, plain codec.Decoder
-	// addsOp means that original lacks the last field, bundled.ChangeOp.
+	// addsOp means that original lacks the last field, descriptor.ChangeOp.
 	addsOp  bool
 	isPlain bool
 }
@@ -93,7 +93,7 @@ func (d *tableDecoder) Decode(mem memory.Allocator, payloads *array.Binary, rows
 	if err == nil && d.addsOp {
 		ops := array.NewInt64Builder(mem)
 		defer ops.Release()
-		ops.AppendValues(slices.Repeat([]int64{bundled.OpUpsert}, out.Len()), nil)
+		ops.AppendValues(slices.Repeat([]int64{descriptor.OpUpsert}, out.Len()), nil)
 		out.Columns = append(out.Columns, ops.NewArray())
 	}
 	return out, err

@@ -14,26 +14,26 @@ import (
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/internal/casefile"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // tableFeed converts the plain rows of one step: JSON objects with the columns of a table.
 type tableFeed struct {
 	step  *step
 	table *ast.CreateTable
-	// plan is the ingestor, which the tables of a replication slot share. number is bundled.ChangeTable, or 0.
+	// plan is the ingestor, which the tables of a replication slot share. number is descriptor.ChangeTable, or 0.
 	plan   *model.Ingestor
 	number int
 	// columns has the Name of each column that is read from the source, and its Member in a payload.
-	columns []bundled.CapturedColumn
+	columns []descriptor.CapturedColumn
 }
 
 // newTableFeed returns the feed of a step whose object is a table.
 func newTableFeed(g *model.Graph, s *step) *tableFeed {
 	t := &tableFeed{step: s, table: g.Catalog().Find(s.object).(*ast.CreateTable), plan: g.Ingestor(s.object.Name)}
 	for _, plan := range model.Plans[model.Ingestor](g) {
-		var captured []bundled.CapturedTable
-		_ = json.Unmarshal([]byte(plan.Source.Options[bundled.TablesOption]), &captured) // most have none
+		var captured []descriptor.CapturedTable
+		_ = json.Unmarshal([]byte(plan.Source.Options[descriptor.TablesOption]), &captured) // most have none
 		for i, route := range plan.Routes {
 			if i < len(captured) && route.Relay.Ref.Name == s.object.Name+ast.ChangesSuffix {
 				t.plan, t.number, t.columns = plan, i+1, captured[i].Columns
@@ -42,7 +42,7 @@ func newTableFeed(g *model.Graph, s *step) *tableFeed {
 		}
 	}
 	for _, f := range t.plan.Codec.Schema.Fields() {
-		t.columns = append(t.columns, bundled.CapturedColumn{Name: f.External(), Member: f.External()})
+		t.columns = append(t.columns, descriptor.CapturedColumn{Name: f.External(), Member: f.External()})
 	}
 	return t
 }
@@ -95,7 +95,7 @@ func (t *tableFeed) isPlain(row casefile.Row) bool {
 	case members == nil:
 		return false
 	case t.number > 0:
-		return members[bundled.ChangeOp] == nil
+		return members[descriptor.ChangeOp] == nil
 	case t.table.Decode.Format == ast.InlineDebezium:
 		return hasColumn && !isEvent
 	case c.Payloads.Name == "csv":
@@ -148,19 +148,19 @@ func (t *tableFeed) convert(row casefile.Row) (input, error) {
 			t.warn("%s reads no column %.40q from its source", t.step.Name, name)
 		}
 	}
-	op := bundled.OpUpsert
+	op := descriptor.OpUpsert
 	if t.step.Verb == casefile.Delete || isDelete(members) && t.member(string(ast.OpField)) == "" {
-		op = bundled.OpDelete
+		op = descriptor.OpDelete
 		if err := t.keepKey(values); err != nil {
 			return input{}, casefile.Errorf(row.Line, "%v", err)
 		}
 	}
 	var parts []string
 	if t.number > 0 { // the ingestor looks for it at the start of a payload that fails
-		parts = append(parts, fmt.Sprintf("%q:%d", bundled.ChangeTable, t.number))
+		parts = append(parts, fmt.Sprintf("%q:%d", descriptor.ChangeTable, t.number))
 	}
 	if t.isKeyed() {
-		parts = append(parts, fmt.Sprintf("%q:%d", bundled.ChangeOp, op))
+		parts = append(parts, fmt.Sprintf("%q:%d", descriptor.ChangeOp, op))
 	}
 	for _, member := range slices.Sorted(maps.Keys(values)) {
 		parts = append(parts, quote(member)+":"+string(values[member]))
@@ -192,7 +192,9 @@ func (t *tableFeed) keepKey(values map[string]json.RawMessage) error {
 	return nil
 }
 
-func (t *tableFeed) hasTombstones() bool { return t.plan.Source.Options[bundled.UpsertsOption] != "" }
+func (t *tableFeed) hasTombstones() bool {
+	return t.plan.Source.Options[descriptor.UpsertsOption] != ""
+}
 
 // tombstone returns the input of a delete step without rows.
 func (t *tableFeed) tombstone(metadata map[string]json.RawMessage) ([]input, error) {
@@ -200,5 +202,5 @@ func (t *tableFeed) tombstone(metadata map[string]json.RawMessage) ([]input, err
 		return nil, casefile.Errorf(t.step.Line, "delete has no keys; write them below it, "+
 			`or for a Kafka table with a key send a tombstone with {"key":"..."}`)
 	}
-	return []input{{line: t.step.Line, payload: []byte(bundled.Tombstone)}}, nil
+	return []input{{line: t.step.Line, payload: []byte(descriptor.Tombstone)}}, nil
 }

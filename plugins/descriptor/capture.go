@@ -34,6 +34,10 @@ const (
 // MaxSnapshots is the number of tables that a CaptureStatus can list.
 const MaxSnapshots = 1000
 
+// DeletePrefix starts the payload of a delete, which is a JSON object with the fields of a key. A source may
+// send it only if sdk.SourceRequest.Changes is set.
+const DeletePrefix = `{"__deleted":true,`
+
 // The payloads that enclose a snapshot. At its end, a table deletes the rows that were not written since its
 // beginning. A source may send them only if sdk.SourceRequest.Changes is set.
 const (

@@ -48,9 +48,12 @@ type SourceTable struct {
 	Columns []SourceColumn `json:"columns,omitempty"`
 	// Key has the names of the columns of the primary key, in order. It is empty if there is none.
 	Key []string `json:"key,omitempty"`
-	// Keyless means that the table has no key, but can be followed as in bundled.CapturedTable.Keyless.
+	// Keyless means that the table has no key, but can be followed as in CapturedTable.Keyless.
 	// A mirror then adds a column and a Key of its own.
 	Keyless bool `json:"keyless,omitempty"`
+	// Sampled means that the types of Columns are inferred from some rows, and may differ in the next call. A
+	// mirror changes one only from BIGINT to DOUBLE, or to VARCHAR. An empty SourceType marks a mere guess.
+	Sampled bool `json:"sampled,omitempty"`
 	// History is set only by the host.
 	History MirrorHistory `json:"history,omitzero"`
 	// Skipped, if not empty, says why the source cannot follow the table and what to do about it.
@@ -106,7 +109,7 @@ const (
 )
 
 // CreateIfMissing, a sink option of TypeBool, is the clause CREATE IF MISSING. The sink then gets a
-// TargetTable.
+// TargetTable. With TableOption and ChangesUpserted, it lets the connector be the target of a mirror.
 const CreateIfMissing = "create_if_missing"
 
 // TargetTable describes the table of a sink with CreateIfMissing. The sink adds missing columns. It

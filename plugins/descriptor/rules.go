@@ -99,6 +99,9 @@ const Group = "group"
 type Traits struct {
 	// Replayable means that a source without a position starts at its oldest record. It allows RESET.
 	Replayable bool `json:"replayable,omitempty"`
+	// Bounded means that a Replayable source which is not Finite accepts BoundedOption. SELECT can read a
+	// table without a key from a source that is Replayable, and either Finite or Bounded.
+	Bounded bool `json:"bounded,omitempty"`
 	// Live means that the source has no history, so a restore has no position to lose.
 	Live bool `json:"live,omitempty"`
 	// Handover means that the source accepts positions from the host after a restore or a change of Group.
@@ -138,21 +141,36 @@ type Traits struct {
 	SystemName string `json:"system_name,omitempty"`
 	// Describes means that the connector has sdk.Connector.Describe, which LIKE SOURCE needs.
 	Describes bool `json:"describes,omitempty"`
-	// Captures means that a table with a key follows a table of the source's database, and has no DECODE.
-	// Only bundled connectors can have it.
+	// Captures means that the source follows the tables of a database; see TablesOption. Such tables have a
+	// key, and no DECODE. With Describes, the connector can be the source of a mirror.
 	Captures bool `json:"captures,omitempty"`
+	// KeyDeletes means that the source may send DeletePrefix and the bounds of a snapshot in any format. Without
+	// it, a table accepts them only with DECODE JSON.
+	KeyDeletes bool `json:"key_deletes,omitempty"`
+	// SlotCleanup completes the warning "the server keeps its log until you .." about a SlotOption that is
+	// no longer read. "{slot}" stands for its value. If it is empty, there is no warning.
+	SlotCleanup string `json:"slot_cleanup,omitempty"`
+	// WorkTables means that tools such as gh-ost change the schema through tables like _orders_gho. A
+	// mirror skips those.
+	WorkTables bool `json:"work_tables,omitempty"`
+	// Checksums means that the connector has sdk.Connector.Checksum, which VERIFY MIRROR needs on both sides.
+	Checksums bool `json:"checksums,omitempty"`
+	// SwapsTables means that the sink follows TargetTable.Replacement. It needs Checksums. Other targets of
+	// a mirror get all changes of the schema in place.
+	SwapsTables bool `json:"swaps_tables,omitempty"`
+	// FixedKeyNames means that such a sink cannot rename a column of the key, and gets a Replacement instead.
+	FixedKeyNames bool `json:"fixed_key_names,omitempty"`
 	// LowerCaseHeaders means that the source reports the names of headers in lower case, so read_header
 	// ignores case.
 	LowerCaseHeaders bool `json:"lower_case_headers,omitempty"`
 	// Dates means that the sink takes a DATE among its values. Other sinks get a DATETIME or text.
 	Dates bool `json:"dates,omitempty"`
 	// NestedValues means that the sink takes lists, structs, maps and decimals among its values as Arrow
-	// columns of those types. Other installed sinks get them as text, which is JSON for a nested value.
+	// columns of those types. Other sinks get them as text, which is JSON for a nested value.
 	NestedValues bool `json:"nested_values,omitempty"`
 	// FlushMillis, if not 0, makes FLUSH EACH with that interval the default of emitters.
 	FlushMillis int `json:"flush_millis,omitempty"`
-	// PendingCopies means that a sink whose rejected changes are retried gets the option "copies": a JSON
-	// array of the tables to which the emitters of its client apply changes.
+	// PendingCopies means that a sink whose rejected changes are retried gets CopiesOption.
 	PendingCopies bool `json:"pending_copies,omitempty"`
 	// FencesWrites means that a cancelled write cannot take effect after a later one of the same emitter.
 	// With ChangesUpserted, a change of definitions then cancels a slow write instead of waiting for it.

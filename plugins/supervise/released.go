@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/nervix-go/nervix/host/operator/connector"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 	"github.com/nervix-go/nervix/plugins/fileroot"
 )
 
@@ -16,8 +16,8 @@ import (
 // or truncated, which could remove them.
 func parseGap(reason string, records uint64) connector.Gap {
 	gap := connector.Gap{Reason: reason, Records: records}
-	if at := strings.LastIndex(reason, bundled.ErrorTable); at >= 0 {
-		if table, err := strconv.Atoi(reason[at+len(bundled.ErrorTable):]); err == nil {
+	if at := strings.LastIndex(reason, descriptor.ErrorTable); at >= 0 {
+		if table, err := strconv.Atoi(reason[at+len(descriptor.ErrorTable):]); err == nil {
 			gap.Reason, gap.Table = reason[:at], table
 		}
 	}

@@ -9,7 +9,6 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/operator/connector"
 	"github.com/nervix-go/nervix/plugins/descriptor"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
 
 // OpenSink implements connector.Sinks.
@@ -42,15 +41,15 @@ func sinkOptions(d *descriptor.Descriptor, plan *connector.SinkPlan) (client, op
 	}
 	// The descriptor lacks this option, so that users cannot set it.
 	options = plan.Options
-	copies := options[bundled.CopiesOption]
+	copies := options[descriptor.CopiesOption]
 	hasCopies := copies != "" && d.Traits != nil && d.Traits.PendingCopies
 	if hasCopies {
 		options = maps.Clone(options)
-		delete(options, bundled.CopiesOption)
+		delete(options, descriptor.CopiesOption)
 	}
 	client, options, err = checked(plan.Emitter, d.Client, d.Sink.Options, plan.Client, options)
 	if err == nil && hasCopies {
-		options[bundled.CopiesOption] = copies
+		options[descriptor.CopiesOption] = copies
 	}
 	return client, options, err
 }

@@ -18,7 +18,6 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/operator/connector"
 	"github.com/nervix-go/nervix/plugins/descriptor"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 	pluginv1 "github.com/nervix-go/nervix/plugins/proto/v1"
 	"github.com/nervix-go/nervix/plugins/wire"
 )
@@ -422,7 +421,7 @@ func (s *sinkSession) answered(f frame) (ended bool) {
 			answers[i].Rejected, answers[i].Nulled = "", s.p.secrets.Redact(reason)
 		} else if reason, ok := strings.CutPrefix(one.Rejected, descriptor.Doubtful); ok {
 			answers[i].Rejected, answers[i].Doubt = "", s.p.secrets.Redact(reason)
-		} else if one.Rejected != "" && one.Rejected != bundled.Deferred { // the emitter must recognize that constant
+		} else if one.Rejected != "" && one.Rejected != descriptor.Deferred { // the emitter must recognize that constant
 			answers[i].Rejected = s.p.secrets.Redact(one.Rejected)
 		}
 	}

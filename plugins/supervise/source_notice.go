@@ -12,7 +12,6 @@ import (
 
 	"github.com/nervix-go/nervix/host/operator/connector"
 	"github.com/nervix-go/nervix/plugins/descriptor"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 	pluginv1 "github.com/nervix-go/nervix/plugins/proto/v1"
 	"github.com/nervix-go/nervix/plugins/wire"
 )
@@ -24,7 +23,7 @@ func (s *sourceSession) notice(f frame) {
 		body = f.body.Bytes()
 	}
 	if s.tableNames == nil {
-		s.tableNames = capturedTableNames(s.plan.Options[bundled.TablesOption])
+		s.tableNames = capturedTableNames(s.plan.Options[descriptor.TablesOption])
 	}
 	n, err := parseNotice(body, &s.layouts, s.p.secrets, s.tableNames)
 	if err == nil {
@@ -47,18 +46,18 @@ func (s *sourceSession) notice(f frame) {
 }
 
 // capturedTableNames returns the names under which a source reports the tables of its
-// bundled.TablesOption. The result is never nil.
+// descriptor.TablesOption. The result is never nil.
 func capturedTableNames(option string) map[string]bool {
 	names := map[string]bool{}
-	var tables []bundled.CapturedTable
+	var tables []descriptor.CapturedTable
 	if json.Unmarshal([]byte(option), &tables) != nil {
 		return names // the source captures no tables
 	}
 	for _, table := range tables {
 		names[table.Source] = true
-		names[bundled.SuspendedTable(table.Source)] = true
+		names[descriptor.SuspendedTable(table.Source)] = true
 		for _, column := range table.Columns {
-			names[bundled.MissingColumn(table.Source, column.Name)] = true
+			names[descriptor.MissingColumn(table.Source, column.Name)] = true
 		}
 	}
 	return names

@@ -5,6 +5,7 @@ package verify
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -20,7 +21,6 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/operator/connector"
 	"github.com/nervix-go/nervix/plugins/descriptor"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
 
 const (
@@ -71,6 +71,7 @@ func (s *source) checks() []check {
 
 func (s *source) checkRead(ctx context.Context) error {
 	s.acked, s.partitions = map[int]bool{}, map[uint32]connector.Partition{}
+	s.declareTable()
 	if err := s.takePosition(ctx); err != nil {
 		return err
 	}
@@ -94,9 +95,26 @@ func (s *source) checkRead(ctx context.Context) error {
 	return nil
 }
 
+// declareTable turns the option "table" of a capture into descriptor.TablesOption, as the SQL compiler would for
+// a table whose only column is the key "id".
+func (s *source) declareTable() {
+	name := s.Source[descriptor.TableOption]
+	if !s.traits().Captures || name == "" || s.Source[descriptor.TablesOption] != "" {
+		return
+	}
+	key := descriptor.CapturedColumn{Name: "id", Field: "id", Member: "id", Form: descriptor.FormText, Key: true, Required: true}
+	tables, _ := json.Marshal([]descriptor.CapturedTable{ // none of its types can fail
+		{ID: s.id, Source: name, Snapshot: true, Columns: []descriptor.CapturedColumn{key}},
+	})
+	s.Source = maps.Clone(s.Source)
+	delete(s.Source, descriptor.TableOption)
+	delete(s.Source, descriptor.SnapshotOption)
+	s.Source[descriptor.TablesOption] = string(tables)
+}
+
 // takePosition opens a source that follows tables, because it may start at the end of their log.
 func (s *source) takePosition(ctx context.Context) error {
-	if s.Source[bundled.TablesOption] == "" {
+	if s.Source[descriptor.TablesOption] == "" {
 		return nil
 	}
 	err := s.reopen(ctx, wideWindow)
@@ -169,10 +187,12 @@ func (s *source) checkPosition(context.Context) error {
 }
 
 // resumesAtCheckpoint reports whether the source keeps its place in a partition without a name, and has no
-// numbers by which to skip the records after that place. An sdk.Reader with ReplayVaries is such a source.
+// numbers by which to skip the records after that place. An sdk.Reader with ReplayVaries is such a source,
+// and so is one that captures tables.
 func (s *source) resumesAtCheckpoint() bool {
 	unnamed := func(p connector.Partition) bool { return p.Name == "" }
-	return s.descriptor.Source.Sequence == "" && slices.ContainsFunc(s.status.Partitions, unnamed)
+	skips := s.descriptor.Source.Sequence != "" && !(s.traits().Captures && s.traits().KeyDeletes)
+	return !skips && slices.ContainsFunc(s.status.Partitions, unnamed)
 }
 
 func (s *source) checkCrash(ctx context.Context) error {

@@ -8,7 +8,7 @@ import (
 	"fmt"
 
 	"github.com/nervix-go/nervix/host/operator/connector"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // traitChecks returns the checks of the source's declared traits. They start with a closed source whose
@@ -75,7 +75,7 @@ func (s *source) noteSequence(d delivery) {
 
 // checkSequence looks back on the rejection, the restarts and the kill of the earlier checks.
 func (s *source) checkSequence(context.Context) error {
-	if s.traits().Captures && s.Source[bundled.TablesOption] != "" {
+	if s.traits().Captures && s.Source[descriptor.TablesOption] != "" {
 		return notApplicable("unchecked; a capture of tables with keys renumbers the changes that it reads again")
 	}
 	if len(s.sequences.byPayload) == 0 {

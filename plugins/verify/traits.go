@@ -17,7 +17,7 @@ const traitPrefix = "trait."
 // hostSettings are the traits that configure the host, and promise nothing about the connector.
 var hostSettings = []string{
 	"system_name", "restore_warning", "flush_millis", "linger_key", "batch_bytes_key", "fails_run", "local_sink",
-	"buffers_records",
+	"buffers_records", "slot_cleanup", "work_tables", "fixed_key_names", "key_deletes",
 }
 
 // traits returns the connector's traits, which are zero if it has none.

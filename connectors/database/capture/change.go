@@ -10,7 +10,7 @@ import (
 
 	"github.com/zeebo/xxh3"
 
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // Field is one value of a row.
@@ -30,7 +30,7 @@ const (
 
 // Column locates a declared column in the rows of its source.
 type Column struct {
-	*bundled.CapturedColumn
+	*descriptor.CapturedColumn
 	Index int
 
 	prefix  string // a comma, the member and a colon
@@ -39,7 +39,7 @@ type Column struct {
 }
 
 // NewColumn returns a column whose values convert appends as JSON.
-func NewColumn(declared *bundled.CapturedColumn, index int, convert func(dst, text []byte) []byte) Column {
+func NewColumn(declared *descriptor.CapturedColumn, index int, convert func(dst, text []byte) []byte) Column {
 	return Column{CapturedColumn: declared, Index: index, prefix: `,"` + declared.Member + `":`, convert: convert}
 }
 
@@ -56,10 +56,10 @@ func MatchColumn(name string, among []string) int {
 
 // AppendChangeHead opens the JSON object of a table change. number is 0 if it has none.
 func AppendChangeHead(dst []byte, table, op int, number uint64) []byte {
-	dst = strconv.AppendInt(append(dst, `{"`+bundled.ChangeTable+`":`...), int64(table), 10)
-	dst = strconv.AppendInt(append(dst, `,"`+bundled.ChangeOp+`":`...), int64(op), 10)
+	dst = strconv.AppendInt(append(dst, `{"`+descriptor.ChangeTable+`":`...), int64(table), 10)
+	dst = strconv.AppendInt(append(dst, `,"`+descriptor.ChangeOp+`":`...), int64(op), 10)
 	if number != 0 {
-		dst = strconv.AppendUint(append(dst, `,"`+bundled.ChangeNumber+`":`...), number, 10)
+		dst = strconv.AppendUint(append(dst, `,"`+descriptor.ChangeNumber+`":`...), number, 10)
 	}
 	return dst
 }
@@ -70,11 +70,11 @@ func AppendValues(dst []byte, columns []Column, op int, tuple []Field) (_ []byte
 	for i := range columns {
 		c := &columns[i]
 		switch {
-		case tuple == nil, op > bundled.OpRead && !c.Key:
+		case tuple == nil, op > descriptor.OpRead && !c.Key:
 		case tuple[c.Index].Kind == Text:
 			dst = c.convert(append(dst, c.prefix...), tuple[c.Index].Text)
 		case tuple[c.Index].Kind == Oversized:
-			dst = append(append(dst, c.prefix...), bundled.OversizedValue...)
+			dst = append(append(dst, c.prefix...), descriptor.OversizedValue...)
 		default:
 			dst = append(append(dst, c.prefix...), "null"...)
 			omits = omits || tuple[c.Index].Kind == Unchanged
@@ -86,7 +86,7 @@ func AppendValues(dst []byte, columns []Column, op int, tuple []Field) (_ []byte
 // DropLargest returns a copy of a tuple in which the largest value of a nullable column is Oversized,
 // or nil if there is none. It spares the indexes in key.
 func DropLargest(columns []Column, tuple []Field, key []int) []Field {
-	largest, size := -1, len(bundled.OversizedValue)
+	largest, size := -1, len(descriptor.OversizedValue)
 	for _, c := range columns {
 		if tuple != nil && !c.Required && len(tuple[c.Index].Text) > size && !slices.Contains(key, c.Index) {
 			largest, size = c.Index, len(tuple[c.Index].Text)
@@ -103,8 +103,8 @@ func DropLargest(columns []Column, tuple []Field, key []int) []Field {
 // Control returns a table change without a row, and the notice of its entry.
 func Control(table, op int, number uint64) ([]byte, *Notice) {
 	n := &Notice{Loading: map[int]bool{}}
-	if op == bundled.OpBeginSnapshot || op == bundled.OpEndSnapshot {
-		n.Loading[table] = op == bundled.OpBeginSnapshot
+	if op == descriptor.OpBeginSnapshot || op == descriptor.OpEndSnapshot {
+		n.Loading[table] = op == descriptor.OpBeginSnapshot
 	}
 	return append(AppendChangeHead(nil, table, op, number), '}'), n
 }
@@ -125,13 +125,13 @@ func TableGap(reason string, index, tables int, adviseSnapshot bool) string {
 		reason += "; add SNAPSHOT to read the rows again"
 	}
 	if tables > 1 {
-		reason += fmt.Sprint(bundled.ErrorTable, index+1)
+		reason += fmt.Sprint(descriptor.ErrorTable, index+1)
 	}
 	return reason
 }
 
 // Declaration returns a nonzero hash of the source and the columns of a SQL table.
-func Declaration(t *bundled.CapturedTable) uint32 {
+func Declaration(t *descriptor.CapturedTable) uint32 {
 	text := fmt.Appendln(nil, t.Source, t.Snapshot)
 	for _, c := range t.Columns {
 		text = fmt.Appendln(text, c.Name, c.Form, c.List, c.Required)

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // ChunkBytes is the size of text at which a source should hand over a Chunk.
@@ -53,7 +53,7 @@ type Entry struct {
 	// The fields below are set only in a source with partitions. ReadFrom is nil except in a row of a
 	// snapshot, and Partition unless that is outside StreamPartition.
 	serial, index uint64
-	ReadFrom      *bundled.CapturedTable
+	ReadFrom      *descriptor.CapturedTable
 	Partition     *PagePartition
 	Notice        *Notice
 }

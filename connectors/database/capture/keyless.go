@@ -9,7 +9,7 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // A table without a key is a multiset: a change adds or removes one row with some values. Such changes
@@ -27,9 +27,9 @@ const maxDeferredDeletes = 4 << 20
 type RowHash [16]byte
 
 // WithoutRowID returns a table without the key column that the host computes for a keyless one.
-func WithoutRowID(t bundled.CapturedTable) bundled.CapturedTable {
+func WithoutRowID(t descriptor.CapturedTable) descriptor.CapturedTable {
 	if t.Keyless {
-		t.Columns = slices.DeleteFunc(slices.Clone(t.Columns), func(c bundled.CapturedColumn) bool { return c.Key })
+		t.Columns = slices.DeleteFunc(slices.Clone(t.Columns), func(c descriptor.CapturedColumn) bool { return c.Key })
 	}
 	return t
 }
@@ -80,14 +80,14 @@ func KeylessChanges(hashed []Column, before, after []Field, number uint64) (chan
 		if !whole {
 			return nil, false
 		}
-		changes = append(changes, KeylessChange{Op: bundled.OpDelete, Number: number, Hash: hash})
+		changes = append(changes, KeylessChange{Op: descriptor.OpDelete, Number: number, Hash: hash})
 	}
 	if len(after) > 0 {
 		hash, whole := HashRow(hashed, after)
 		if !whole {
 			return nil, false
 		}
-		changes = append(changes, KeylessChange{Op: bundled.OpUpsert, Number: number + 1, Hash: hash, Tuple: after})
+		changes = append(changes, KeylessChange{Op: descriptor.OpUpsert, Number: number + 1, Hash: hash, Tuple: after})
 	}
 	return changes, true
 }
@@ -97,7 +97,7 @@ func (c KeylessChange) Encode(dst []byte, columns []Column, maxBytes int) []byte
 	for {
 		dst = AppendChangeHead(dst[:0], c.Table, c.Op, c.Number)
 		dst, _ = AppendValues(dst, columns, c.Op, c.Tuple)
-		dst = append(dst, `,"`+bundled.ChangeOmitted+`":"`+bundled.RowHash...)
+		dst = append(dst, `,"`+descriptor.ChangeOmitted+`":"`+descriptor.RowHash...)
 		if c.Hash != (RowHash{}) {
 			dst = base64.RawURLEncoding.AppendEncode(dst, c.Hash[:])
 		}
@@ -119,7 +119,7 @@ type DeferredDeletes map[RowHash]int
 // that such a delete removes.
 func (d DeferredDeletes) Absorb(c KeylessChange) bool {
 	switch count := d[c.Hash]; {
-	case d != nil && c.Op == bundled.OpDelete:
+	case d != nil && c.Op == descriptor.OpDelete:
 		d[c.Hash]++
 	case count == 0:
 		return false
@@ -139,7 +139,7 @@ func (d DeferredDeletes) Remaining() iter.Seq[KeylessChange] {
 	return func(yield func(KeylessChange) bool) {
 		for hash, count := range d {
 			for range count {
-				if !yield(KeylessChange{Op: bundled.OpDelete, Hash: hash}) {
+				if !yield(KeylessChange{Op: descriptor.OpDelete, Hash: hash}) {
 					return
 				}
 			}

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // However the rows of a scan mix with later changes, no delete precedes its row and the counts are exact.
@@ -17,7 +17,7 @@ func TestDeferredDeletesKeepCounts(t *testing.T) {
 		unread := [3]int{random.IntN(5), random.IntN(5), random.IntN(5)}
 		source, copied := unread, [3]int{}
 		send := func(c KeylessChange) {
-			if c.Op == bundled.OpDelete {
+			if c.Op == descriptor.OpDelete {
 				copied[c.Hash[0]]--
 			} else {
 				copied[c.Hash[0]]++
@@ -30,13 +30,13 @@ func TestDeferredDeletesKeepCounts(t *testing.T) {
 		deletes := DeferredDeletes{}
 		for unread != [3]int{} {
 			row := random.IntN(3)
-			c := KeylessChange{Op: bundled.OpUpsert, Hash: RowHash{byte(row)}}
+			c := KeylessChange{Op: descriptor.OpUpsert, Hash: RowHash{byte(row)}}
 			switch choice := random.IntN(3); {
 			case choice == 0 && unread[row] > 0:
-				c.Op = bundled.OpRead
+				c.Op = descriptor.OpRead
 				unread[row]--
 			case choice == 1 && source[row] > 0:
-				c.Op = bundled.OpDelete
+				c.Op = descriptor.OpDelete
 				source[row]--
 			default:
 				source[row]++
@@ -56,7 +56,7 @@ func TestDeferredDeletesKeepCounts(t *testing.T) {
 
 func TestHashRowSeparatesColumns(t *testing.T) {
 	columns := []Column{
-		NewColumn(&bundled.CapturedColumn{Field: "a"}, 0, nil), NewColumn(&bundled.CapturedColumn{Field: "b"}, 1, nil),
+		NewColumn(&descriptor.CapturedColumn{Field: "a"}, 0, nil), NewColumn(&descriptor.CapturedColumn{Field: "b"}, 1, nil),
 	}
 	seen := map[RowHash][][]byte{}
 	for _, row := range [][][]byte{

@@ -8,7 +8,6 @@ import (
 	"sync"
 
 	"github.com/nervix-go/nervix/plugins/descriptor"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
 
 const (
@@ -38,7 +37,7 @@ type Cursor struct {
 func (c Cursor) PageRows() int { return cmp.Or(c.Limit, firstPageRows) }
 
 // Progress describes the snapshot of a table. problem is the reason why it is suspended, or is empty.
-func (c Cursor) Progress(t *bundled.CapturedTable, problem string, done bool, estimate uint64) descriptor.SnapshotProgress {
+func (c Cursor) Progress(t *descriptor.CapturedTable, problem string, done bool, estimate uint64) descriptor.SnapshotProgress {
 	state := descriptor.SnapshotRunning
 	switch {
 	case !t.Snapshot:

@@ -6,7 +6,7 @@ import (
 	"bytes"
 	"fmt"
 
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // CheckValues returns why a SQL table cannot hold a tuple, or "". The host's decoder would reject most of
@@ -16,7 +16,7 @@ import (
 func CheckValues(source string, columns []Column, op int, tuple []Field, warn func(*Notice)) (problem string) {
 	for i := range columns {
 		c := &columns[i]
-		if tuple == nil || op > bundled.OpRead && !c.Key {
+		if tuple == nil || op > descriptor.OpRead && !c.Key {
 			continue
 		}
 		text := tuple[c.Index].Text
@@ -31,7 +31,7 @@ func CheckValues(source string, columns []Column, op int, tuple []Field, warn fu
 		}
 		rounded := c.Scale != nil && exceedsScale(text, *c.Scale)
 		switch {
-		case c.Required && c.Form == bundled.FormTime && !c.List && text[0] != '"' && !isSupportedTime(text, c.AllYears):
+		case c.Required && c.Form == descriptor.FormTime && !c.List && text[0] != '"' && !isSupportedTime(text, c.AllYears):
 			problem = "a time outside the years 1678 to 2261"
 			if c.AllYears {
 				problem = "a date outside the years 1 to 9999"
@@ -61,7 +61,7 @@ func CheckValues(source string, columns []Column, op int, tuple []Field, warn fu
 func (c *Column) warnOnce(warn func(*Notice), source, reason string) {
 	if !c.warned {
 		c.warned = true
-		name := bundled.InexactColumn(source, c.Name)
+		name := descriptor.InexactColumn(source, c.Name)
 		warn(&Notice{Unread: map[string]string{name: reason}})
 	}
 }

@@ -13,7 +13,6 @@ import (
 
 	"github.com/nervix-go/nervix/host/codec/rowsum"
 	"github.com/nervix-go/nervix/plugins/descriptor"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
 
@@ -29,7 +28,7 @@ var errPageFull = errors.New("the page is full")
 
 // checksumTable is sdk.Connector.Checksum.
 func checksumTable(ctx context.Context, r sdk.ChecksumRequest) (page descriptor.ChecksumPage, err error) {
-	s := &sink{identifier: bundled.SplitTableName(r.Options["table"]), storage: newStorage(r.Client, nil)}
+	s := &sink{identifier: descriptor.SplitTableName(r.Options["table"]), storage: newStorage(r.Client, nil)}
 	defer s.Close()
 	s.catalog, err = openCatalog(ctx, r.Client, nil, s.storage)
 	if err != nil {

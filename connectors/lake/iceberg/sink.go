@@ -94,7 +94,7 @@ func (s *sink) Open(ctx context.Context, r sdk.SinkRequest) (err error) {
 	if s.schema, err = sinkrows.SchemaOf(r); err != nil {
 		return err
 	}
-	s.identifier = bundled.SplitTableName(r.Options["table"])
+	s.identifier = descriptor.SplitTableName(r.Options["table"])
 	// The library puts the name into a URL as it is, where an escape could select another table.
 	if name := s.identifier[len(s.identifier)-1]; strings.ContainsAny(name, "%/") {
 		return sdk.Definitive(fmt.Errorf("the table name %q has %% or /, which a catalog's URL cannot take; use another", name))

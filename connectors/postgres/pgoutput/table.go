@@ -9,7 +9,7 @@ import (
 
 	"github.com/nervix-go/nervix/connectors/database/capture"
 	"github.com/nervix-go/nervix/host/codec/jsontext"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // NewTable returns a table without columns.
@@ -57,24 +57,24 @@ func KeyOf(tuple []capture.Field, columns []int) Key {
 
 // Converter returns a function that appends a value of the column in the JSON that a SQL table expects. If
 // fits is false, that table is likely to reject every value.
-func (c *Column) Converter(to bundled.CapturedColumn) (convert func(dst, text []byte) []byte, fits bool) {
+func (c *Column) Converter(to descriptor.CapturedColumn) (convert func(dst, text []byte) []byte, fits bool) {
 	t := c.columnType
 	switch {
-	case to.Form == bundled.FormText && !to.List:
+	case to.Form == descriptor.FormText && !to.List:
 		return asString.append, true
 	case t.form == asJSON && !t.array:
 		return t.append, true
-	case to.Form == bundled.FormText: // the column may be an array of a type that is not built in
+	case to.Form == descriptor.FormText: // the column may be an array of a type that is not built in
 		return appendTextArray, true
-	case to.Form == bundled.FormTime && (t.form == asTimestamp || t.form == asDate):
+	case to.Form == descriptor.FormTime && (t.form == asTimestamp || t.form == asDate):
 		t.form = asInstant
 	}
 	return t.append, t == columnType{naturalForms[to.Form], to.List}
 }
 
-var naturalForms = map[bundled.ValueForm]form{
-	bundled.FormNumber: asNumber, bundled.FormBool: asBool, bundled.FormBytes: asBytes, bundled.FormTime: asInstant,
-	bundled.FormNested: asJSON,
+var naturalForms = map[descriptor.ValueForm]form{
+	descriptor.FormNumber: asNumber, descriptor.FormBool: asBool, descriptor.FormBytes: asBytes, descriptor.FormTime: asInstant,
+	descriptor.FormNested: asJSON,
 }
 
 // appendTextArray appends an array of strings, or a string if the text is no array.

@@ -17,7 +17,7 @@ import (
 	"github.com/nervix-go/nervix/host/codec/jsoncodec"
 	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/types"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 var rowSchema = types.NewSchema("row", []types.Field{
@@ -138,12 +138,12 @@ func TestDebeziumListsAndBooleans(t *testing.T) {
 func TestTombstonesKeepTheirPlace(t *testing.T) {
 	d := NewUpserts(jsonDecoder(rowSchema), Schema(rowSchema), UpsertOptions{Tombstones: true, Flattened: true})
 	for want, payloads := range map[string][]string{
-		`0{"_change":6}`: {bundled.Tombstone},
+		`0{"_change":6}`: {descriptor.Tombstone},
 		`0{"id":1,"_change":4}1{"_change":6}2{"id":3,"_change":1}3{"id":4,"_change":4}`: {
 			`{"id":1,"__deleted": true}`, `{"__op":"d"}`, `{"id":3,"x":{"__op":"d"}}`, `{"id":4,"__op":"d"}`,
 		},
 		`0: `: {""},
-		`0{"id":1,"_change":1}2{"_change":6}3{"id":2,"_change":1}1: `: {`{"id":1}`, `{}`, bundled.Tombstone, `{"id":2}`},
+		`0{"id":1,"_change":1}2{"_change":6}3{"id":2,"_change":1}1: `: {`{"id":1}`, `{}`, descriptor.Tombstone, `{"id":2}`},
 	} {
 		if got := decode(t, d, payloads...); !strings.HasPrefix(got, want) {
 			t.Errorf("got %s, want %s", got, want)
@@ -162,7 +162,7 @@ func (d firstOnly) Decode(mem memory.Allocator, payloads *array.Binary, rows []i
 
 func TestTombstonesDoNotPassUnreadRecords(t *testing.T) {
 	d := NewUpserts(firstOnly{jsonDecoder(rowSchema)}, Schema(rowSchema), UpsertOptions{Tombstones: true})
-	got := decode(t, d, `{"id":1}`, bundled.Tombstone, `{"id":2}`, bundled.Tombstone, bundled.Tombstone)
+	got := decode(t, d, `{"id":1}`, descriptor.Tombstone, `{"id":2}`, descriptor.Tombstone, descriptor.Tombstone)
 	if want := `0{"id":1,"_change":1}1{"_change":6}`; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
@@ -263,9 +263,9 @@ var avroEvents = map[string]string{
 	"\x00\x02\x0e\x02\x02\x0f\x02\x02\x02k\x04\x00\x00\x02c": `0{"id":7,"price":1.50,"at":"1970-01-02T00:00:00`,
 	"\x02\x0e\x00\x00\x00\x00\x02d":                          `0{"id":7,"_change":4}`,
 	"\x02\x0e\x00\x00\x02\x02k\xfe\xff\xff\xff\xff\x7f":      "expands to more than",
-	"\x00\x00\x02t!":  "1 bytes follow",
-	"\x02":            "ends inside",
-	bundled.Tombstone: `0{"_change":6}`,
+	"\x00\x00\x02t!":     "1 bytes follow",
+	"\x02":               "ends inside",
+	descriptor.Tombstone: `0{"_change":6}`,
 }
 
 func TestDebeziumInAvro(t *testing.T) {
@@ -347,7 +347,7 @@ func TestDebeziumEventsWithoutRowsAreNotFlattened(t *testing.T) {
 	key := Column{Field: rowSchema.Field(0), Key: true}
 	key.ExternalName = "ts_ms"
 	d := NewDebezium(jsonDecoder(Schema(rowSchema)), []Column{key})
-	if got := decode(t, d, `{"op":"t","source":{},"ts_ms":5}`); !strings.Contains(got, fmt.Sprint(`"_change":`, bundled.OpTruncate)) {
+	if got := decode(t, d, `{"op":"t","source":{},"ts_ms":5}`); !strings.Contains(got, fmt.Sprint(`"_change":`, descriptor.OpTruncate)) {
 		t.Errorf("a truncation became %s", got)
 	}
 }
@@ -369,7 +369,7 @@ func TestUpsertsOmitPlaceholders(t *testing.T) {
 	mem := memory.NewCheckedAllocator(memory.DefaultAllocator)
 	defer mem.AssertSize(t, 0)
 	b := array.NewBinaryBuilder(memory.DefaultAllocator, arrow.BinaryTypes.Binary)
-	for _, payload := range []string{bundled.Tombstone, `{"a":"?","b":"?","c":"x"}`, `{"a":"??","b":"x","c":"?"}`} {
+	for _, payload := range []string{descriptor.Tombstone, `{"a":"?","b":"?","c":"x"}`, `{"a":"??","b":"x","c":"?"}`} {
 		b.AppendString(strings.ReplaceAll(payload, `"?"`, `"`+unavailableText+`"`))
 	}
 	decoded, err := d.Decode(mem, b.NewBinaryArray(), nil)

@@ -20,7 +20,7 @@ import (
 	"github.com/nervix-go/nervix/host/codec/jsoncodec"
 	"github.com/nervix-go/nervix/host/codec/jsontext"
 	"github.com/nervix-go/nervix/host/kernel/types"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // Column is a field of the rows in Debezium events.
@@ -146,7 +146,7 @@ func (d *debezium) translate(payload []byte) error {
 		return err
 	case string(text) == "null":
 		d.source.parse(nil)
-		return d.addChange(bundled.OpTombstone, OtherEvent, &object{})
+		return d.addChange(descriptor.OpTombstone, OtherEvent, &object{})
 	case d.isFlattened():
 		d.rowSchema = schema
 		return d.translateFlattened()
@@ -159,7 +159,7 @@ func (d *debezium) translate(payload []byte) error {
 // and its schema, if it has one.
 func (d *debezium) unwrap(payload []byte) (text []byte, schema *connectSchema, err error) {
 	switch writer := d.avro.current; {
-	case string(payload) == bundled.Tombstone:
+	case string(payload) == descriptor.Tombstone:
 		return []byte("null"), nil, nil
 	case writer != nil && writer.err != nil:
 		return nil, nil, writer.err
@@ -207,17 +207,17 @@ func (d *debezium) translateFlattened() error {
 	row := &d.event
 	flattenedSource(&d.source, row)
 	if isFlattenedDelete(row) {
-		return d.addChange(bundled.OpDelete, d.kindOf(row), row)
+		return d.addChange(descriptor.OpDelete, d.kindOf(row), row)
 	}
 	switch string(row.get("__op")) {
 	case `"t"`:
-		return d.addChange(bundled.OpTruncate, OtherEvent, &object{})
+		return d.addChange(descriptor.OpTruncate, OtherEvent, &object{})
 	case `"c"`:
-		return d.addChange(bundled.OpUpsert, Creation, row)
+		return d.addChange(descriptor.OpUpsert, Creation, row)
 	case `"u"`:
-		return d.addChange(bundled.OpUpsert, OldKeyUnknown, row)
+		return d.addChange(descriptor.OpUpsert, OldKeyUnknown, row)
 	}
-	return d.addChange(bundled.OpUpsert, OtherEvent, row)
+	return d.addChange(descriptor.OpUpsert, OtherEvent, row)
 }
 
 func (d *debezium) translateEnvelope() error {
@@ -226,26 +226,26 @@ func (d *debezium) translateEnvelope() error {
 	d.source.parse(d.event.get("source"))
 	switch op := string(unquote(d.event.get("op"))); {
 	case op == "t":
-		return d.addChange(bundled.OpTruncate, OtherEvent, &object{})
+		return d.addChange(descriptor.OpTruncate, OtherEvent, &object{})
 	case op == "m" && isObject(d.event.get("source")), len(d.event.members) == 1 && d.event.get("ts_ms") != nil:
 		return nil // a logical message or a heartbeat changes no row
 	case op == "" && d.isTransactionBoundary():
 		return nil
 	case op == "d" && (hasBefore || d.event.get("before") != nil): // if that is null, the record key finds the row
-		return d.addChange(bundled.OpDelete, d.kindOf(&d.before), &d.before)
+		return d.addChange(descriptor.OpDelete, d.kindOf(&d.before), &d.before)
 	case !hasAfter || op != "c" && op != "r" && op != "u":
 		return errEnvelope
 	case d.changesKey():
-		if err := d.addChange(bundled.OpRekey, d.kindOf(&d.before), &d.before); err != nil {
+		if err := d.addChange(descriptor.OpRekey, d.kindOf(&d.before), &d.before); err != nil {
 			return err
 		}
-		return d.addChange(bundled.OpUpsert, Creation, &d.after)
+		return d.addChange(descriptor.OpUpsert, Creation, &d.after)
 	case op == "c":
-		return d.addChange(bundled.OpUpsert, Creation, &d.after)
+		return d.addChange(descriptor.OpUpsert, Creation, &d.after)
 	case op == "u" && d.anyKeyValue(&d.before, isAbsent):
-		return d.addChange(bundled.OpUpsert, OldKeyUnknown, &d.after)
+		return d.addChange(descriptor.OpUpsert, OldKeyUnknown, &d.after)
 	}
-	return d.addChange(bundled.OpUpsert, OtherEvent, &d.after)
+	return d.addChange(descriptor.OpUpsert, OtherEvent, &d.after)
 }
 
 // kindOf returns the kind of an event that deletes a row.
@@ -321,15 +321,15 @@ func (d *debezium) isRenamed(c *Column, row *object, found member) bool {
 
 // addChange adds one change to d.texts. All but upserts have only the key.
 func (d *debezium) addChange(op int64, kind EventKind, row *object) error {
-	text := strconv.AppendInt(append(d.text, `{"`+bundled.ChangeOp+`":`...), op, 10)
+	text := strconv.AppendInt(append(d.text, `{"`+descriptor.ChangeOp+`":`...), op, 10)
 	omitted := d.omitted[:0]
 	for i := range d.columns {
 		c := &d.columns[i]
-		if op != bundled.OpUpsert && !c.Key {
+		if op != descriptor.OpUpsert && !c.Key {
 			continue
 		}
 		m := row.column(c)
-		if op == bundled.OpUpsert && d.isRenamed(c, row, m) {
+		if op == descriptor.OpUpsert && d.isRenamed(c, row, m) {
 			err := fmt.Errorf("the column %s is no longer in the events, and another one has appeared; "+
 				"if it was renamed, declare it under its new name", c.External())
 			if !d.options.NullsInvalid(i) {
@@ -376,7 +376,7 @@ func (d *debezium) addChange(op int64, kind EventKind, row *object) error {
 		omitted = append(omitted, byte(d.evidence))
 	}
 	d.omitted = appendSourceInfo(omitted, &d.source)
-	text = jsontext.AppendString(append(text, `,"`+bundled.ChangeOmitted+`":`...), d.omitted)
+	text = jsontext.AppendString(append(text, `,"`+descriptor.ChangeOmitted+`":`...), d.omitted)
 	text = append(text, '}')
 	d.texts = append(d.texts, text[len(d.text):])
 	d.text = text

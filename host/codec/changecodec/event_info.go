@@ -11,10 +11,10 @@ import (
 // The fields of a change are fixed by the stored plans of tables. What orders changes across
 // partitions therefore shares two of them.
 const (
-	// PartitionBits divides the bundled.ChangeNumber of a Kafka record. These low bits have its
+	// PartitionBits divides the descriptor.ChangeNumber of a Kafka record. These low bits have its
 	// partition plus one, and the others its timestamp in milliseconds.
 	PartitionBits = 19
-	// InfoSeparator ends the names in bundled.ChangeOmitted if an EventInfo follows. That consists of
+	// InfoSeparator ends the names in descriptor.ChangeOmitted if an EventInfo follows. That consists of
 	// its Kind, any Decimals, its SourceTime in decimal, another separator, and its Position.
 	InfoSeparator = ";"
 )
@@ -43,7 +43,7 @@ type EventInfo struct {
 	Position string
 }
 
-// CutEventInfo splits a value of bundled.ChangeOmitted.
+// CutEventInfo splits a value of descriptor.ChangeOmitted.
 func CutEventInfo(value []byte) (omitted []byte, info EventInfo) {
 	omitted, rest, _ := bytes.Cut(value, []byte(InfoSeparator))
 	if len(rest) == 0 {

@@ -135,7 +135,7 @@ func (u *upserts) omitPlaceholders(mem memory.Allocator, changes *codec.Decoded)
 		return
 	}
 
-	// Restore the order of the nulled values, and replace the column bundled.ChangeOmitted.
+	// Restore the order of the nulled values, and replace the column descriptor.ChangeOmitted.
 	slices.SortStableFunc(changes.Nulled, func(a, b codec.Reject) int { return cmp.Compare(a.Row, b.Row) })
 	names := array.NewStringBuilder(mem)
 	defer names.Release()

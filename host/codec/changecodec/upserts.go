@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package changecodec decodes the payloads of a table with a key into the changes that package bundled
+// Package changecodec decodes the payloads of a table with a key into the changes that package descriptor
 // defines.
 package changecodec
 
 import (
+	"bytes"
 	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -17,24 +18,23 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/plugins/descriptor"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
 
 // Schema returns the schema of the changes of some rows. It has their fields, all optional, and then
-// bundled.ChangeOp and bundled.ChangeOmitted.
+// descriptor.ChangeOp and descriptor.ChangeOmitted.
 func Schema(rows *types.Schema) *types.Schema {
 	fields := slices.Clone(rows.Fields())
 	for i := range fields {
 		fields[i].Optional = true
 	}
 	return types.NewSchema(rows.Name(), append(fields,
-		types.Field{Name: bundled.ChangeOp, Type: types.Of(types.I64)},
-		types.Field{Name: bundled.ChangeOmitted, Type: types.Of(types.String), Optional: true}))
+		types.Field{Name: descriptor.ChangeOp, Type: types.Of(types.I64)},
+		types.Field{Name: descriptor.ChangeOmitted, Type: types.Of(types.String), Optional: true}))
 }
 
 // UpsertOptions describes the payloads of NewUpserts that are deletes.
 type UpsertOptions struct {
-	// Tombstones means that the source has record keys, and sends bundled.Tombstone.
+	// Tombstones means that the source has record keys, and sends descriptor.Tombstone.
 	Tombstones bool
 	// Snapshots means that the source may send descriptor.BeginSnapshot and descriptor.EndSnapshot.
 	Snapshots bool
@@ -43,6 +43,9 @@ type UpsertOptions struct {
 	Format    codec.Format
 	// Relaxed, if not nil, decodes the same rows but requires no field, since a delete has only its key.
 	Relaxed codec.Decoder
+	// Keys, if not nil, is like Relaxed for rows in another format than JSON. It decodes the payloads that
+	// start with descriptor.DeletePrefix.
+	Keys codec.Decoder
 	// Columns describes the fields of the rows. If it is set, Debezium's placeholder for an unchanged
 	// large value counts as omitted.
 	Columns []Column
@@ -66,6 +69,7 @@ func (u *upserts) Configure(o codec.Options) {
 	o.Unread = nil
 	codec.Configure(u.rows, o)
 	codec.Configure(u.Relaxed, o)
+	codec.Configure(u.Keys, o)
 }
 
 // SetLayout implements codec.LayoutDecoder.
@@ -102,17 +106,37 @@ func (u *upserts) Decode(mem memory.Allocator, payloads *array.Binary, rows []in
 	if rows == nil {
 		rows = jsontext.AllRows(payloads.Len())
 	}
+	if u.Keys == nil || len(rows) == 0 {
+		return u.decodeRun(mem, payloads, rows, false)
+	}
+	// Keys and rows have different decoders, so one call takes only one of the two.
+	isKey := func(row int32) bool {
+		return bytes.HasPrefix(payloads.Value(int(row)), []byte(descriptor.DeletePrefix))
+	}
+	areKeys, end := isKey(rows[0]), 1
+	for end < len(rows) && isKey(rows[end]) == areKeys {
+		end++
+	}
+	out, err := u.decodeRun(mem, payloads, rows[:end], areKeys)
+	out.Left += len(rows) - end
+	return out, err
+}
+
+// decodeRun is Decode for payloads that are all for Keys, or none.
+func (u *upserts) decodeRun(mem memory.Allocator, payloads *array.Binary, rows []int32, areKeys bool) (codec.Decoded, error) {
 	isMarker := func(row int32) bool { return u.markerOp(payloads.Value(int(row))) != 0 }
 	records := rows
 	if (u.Tombstones || u.Snapshots) && slices.ContainsFunc(rows, isMarker) {
 		records = slices.DeleteFunc(slices.Clone(rows), isMarker)
 	}
 	var deletes map[int32]bool
-	if u.Flattened {
+	if u.Flattened && !areKeys {
 		deletes = u.deletes.find(payloads, records)
 	}
 	decoder := u.rows
-	if len(deletes) > 0 && u.Relaxed != nil { // the table then rejects the upserts that lack a value
+	if areKeys {
+		decoder = u.Keys
+	} else if len(deletes) > 0 && u.Relaxed != nil { // the table then rejects the upserts that lack a value
 		decoder = u.Relaxed
 	}
 	decoded, err := decoder.Decode(mem, payloads, records)
@@ -146,9 +170,9 @@ func (u *upserts) Decode(mem memory.Allocator, payloads *array.Binary, rows []in
 	next := 0
 	for _, row := range rows[:len(rows)-out.Left] {
 		first := next
-		op := int64(bundled.OpUpsert)
-		if len(deletes) > 0 && deletes[row] {
-			op = bundled.OpDelete
+		op := int64(descriptor.OpUpsert)
+		if areKeys || len(deletes) > 0 && deletes[row] {
+			op = descriptor.OpDelete
 		}
 		for ; next < decoded.Len() && decoded.Rows[next] == row; next++ {
 			add(row, next, op)
@@ -157,8 +181,8 @@ func (u *upserts) Decode(mem memory.Allocator, payloads *array.Binary, rows []in
 		case next > first:
 		case isMarker(row):
 			add(row, decoded.Len(), u.markerOp(payloads.Value(int(row))))
-		case op == bundled.OpDelete && u.Tombstones:
-			add(row, decoded.Len(), bundled.OpTombstone)
+		case op == descriptor.OpDelete && u.Tombstones:
+			add(row, decoded.Len(), descriptor.OpTombstone)
 		}
 	}
 	for i, f := range u.schema.Fields()[:u.schema.Len()-2] {
@@ -182,12 +206,12 @@ func (u *upserts) Decode(mem memory.Allocator, payloads *array.Binary, rows []in
 // markerOp returns the operation of a marker, which is a payload without a row. It returns 0 for others.
 func (u *upserts) markerOp(payload []byte) int64 {
 	switch {
-	case u.Tombstones && string(payload) == bundled.Tombstone:
-		return bundled.OpTombstone
+	case u.Tombstones && string(payload) == descriptor.Tombstone:
+		return descriptor.OpTombstone
 	case u.Snapshots && string(payload) == descriptor.BeginSnapshot:
-		return bundled.OpBeginSnapshot
+		return descriptor.OpBeginSnapshot
 	case u.Snapshots && string(payload) == descriptor.EndSnapshot:
-		return bundled.OpEndSnapshot
+		return descriptor.OpEndSnapshot
 	}
 	return 0
 }

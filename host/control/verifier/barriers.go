@@ -11,7 +11,6 @@ import (
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/flow/epoch"
 	"github.com/nervix-go/nervix/plugins/descriptor"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
 
 const (
@@ -70,7 +69,7 @@ func (t *table) awaitSource(ctx context.Context, logPosition uint64) error {
 			return false, err
 		}
 		for _, unread := range status.Unread {
-			if unread.Path == bundled.SuspendedTable(t.def.Inferred.Source) {
+			if unread.Path == descriptor.SuspendedTable(t.def.Inferred.Source) {
 				return true, suspendedError(unread.Reason)
 			}
 		}

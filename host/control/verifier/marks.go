@@ -69,7 +69,7 @@ func (t *table) markDifferences(found *differences) error {
 func (t *table) clearMarks(found *differences) (err error) {
 	// Text columns are equal to the source even where views get null.
 	own := t.ownMark(found.marked, ident.KindTable)
-	if found.stored == 0 && !(t.def.Inferred.HasTexts() && own.Total().NulledValues > 0) {
+	if t.canReadSource && found.stored == 0 && !(t.def.Inferred.HasTexts() && own.Total().NulledValues > 0) {
 		err = t.clearMark(own)
 	}
 	if found.target == 0 && err == nil {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/kernel/ident"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // These are how long the steps of a migration are retried, so that a server may restart during one.
@@ -59,7 +59,7 @@ func (t *table) destination() string {
 	if t.emitter == nil {
 		return ""
 	}
-	return fmt.Sprint(t.emitter.Client.Fingerprint, t.emitter.Sink.Options[bundled.TableOption])
+	return fmt.Sprint(t.emitter.Client.Fingerprint, t.emitter.Sink.Options[descriptor.TableOption])
 }
 
 // DeleteLeftovers repairs tables for which OwnsTarget has held before their reset, as a change by user.

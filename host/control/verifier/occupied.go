@@ -24,7 +24,7 @@ var errOccupied = errors.New("the column has a value")
 // A column also counts while the target cannot be read. That delays only this change of the table.
 func (v *Inspection) OccupiedColumn(ctx context.Context, ref ident.Ref, next *descriptor.SourceTable) string {
 	t, err := v.resolve(ref)
-	if err != nil || t.emitter == nil || next.History.Replacement.Filling() {
+	if err != nil || !t.canReadTarget() || next.History.Replacement.Filling() {
 		return ""
 	}
 	added := slices.DeleteFunc(slices.Clone(next.Columns), func(c descriptor.SourceColumn) bool {

@@ -53,7 +53,7 @@ func (v *Verifier) CheckTargets(ctx context.Context, tables []ident.Ref) (firstE
 	eachTarget := func(f func(*table) error) {
 		for _, ref := range tables {
 			err := v.withTable(ctx, ref, true, func(t *table) error {
-				if t.emitter == nil {
+				if !t.canReadTarget() {
 					return nil
 				}
 				switch err := t.checkSwapped(ctx); {

@@ -51,6 +51,8 @@ type table struct {
 	relation *model.StoredRelation
 	ingestor ident.Ref
 	source   infer.Query
+	// canReadSource is descriptor.Traits.Checksums of the source.
+	canReadSource bool
 	// emitter is nil if the mirror has no target.
 	emitter *model.Emitter
 	// scan has the columns and the key. fields has the stored field of each column.
@@ -86,12 +88,16 @@ func (v *Verifier) resolve(ref ident.Ref) (*table, error) {
 	t := &table{Verifier: v, ref: ref, domain: d, def: def, relation: graph.StoredRelation(ref.Name)}
 	t.ingestor, _ = mirrors.Ingestor(definitions, def.MemberOf)
 	t.source, _ = infer.QueryFor(definitions, def.Source.Connection) // CREATE MIRROR has accepted it
+	t.canReadSource = definitions.Client(def).Traits().Checksums
 	if mirrors.TargetTableName(definitions, def) != "" {
 		t.emitter = graph.Emitter(ref.Name)
 	}
 	t.planScan()
 	return t, nil
 }
+
+// canReadTarget reports whether the mirror has a target whose connector computes checksums.
+func (t *table) canReadTarget() bool { return t.emitter != nil && t.emitter.Sink.Traits.Checksums }
 
 // planScan sets scan and fields to the columns that the emitter writes.
 func (t *table) planScan() {

@@ -123,6 +123,8 @@ const (
 	maxAttempts = 8
 )
 
+const unreadableSource = "the connector of its source computes no checksums"
+
 // Tables returns the tables of a mirror in a running domain.
 func (v *Verifier) Tables(mirror ident.Ref) (tables []ident.Ref, _ error) {
 	_, graph, err := v.runningDomain(mirror.Domain)
@@ -161,17 +163,28 @@ func (v *Verifier) VerifyAll(ctx context.Context, tables []ident.Ref, o Options)
 
 // Verify compares all sides of a table, and marks those that differ. It waits for a running snapshot.
 func (v *Verifier) Verify(ctx context.Context, ref ident.Ref, o Options) (result Result, _ error) {
-	resnapshotted := false
+	resnapshotted, comparedSource := false, false
 	err := v.withTable(ctx, ref, o.Background, func(t *table) error {
 		result.Name, result.Table = ref.Name, mirrors.SourceTableName(*t.def.Inferred)
-		if t.replacement().Filling() && !o.newCopy {
+		comparedSource = t.canReadSource
+		switch {
+		case !t.canReadSource && t.emitter == nil:
+			return suspendedError(unreadableSource)
+		case t.emitter != nil && !t.canReadTarget():
+			return suspendedError("the connector of its target computes no checksums")
+		case t.replacement().Filling() && !o.newCopy:
 			return suspendedError("its copy is being replaced; see DESCRIBE MIRROR")
 		}
 		// An automatic repair must not reach any other table.
 		if o.newCopy && !t.replacement().Filling() || o.destination != "" && o.destination != t.destination() {
 			return errRedefined
 		}
-		found, err := t.compare(ctx, true)
+		if !t.canReadSource { // its snapshot must be complete all the same
+			if err := t.awaitSource(ctx, 0); err != nil {
+				return err
+			}
+		}
+		found, err := t.compare(ctx, t.canReadSource)
 		if err != nil {
 			return err
 		}
@@ -190,7 +203,7 @@ func (v *Verifier) Verify(ctx context.Context, ref ident.Ref, o Options) (result
 			if _, err := t.repairTarget(ctx, found, true); err != nil {
 				return err
 			}
-			found, err = t.compare(ctx, true)
+			found, err = t.compare(ctx, t.canReadSource)
 			if err != nil {
 				return err
 			}
@@ -203,6 +216,9 @@ func (v *Verifier) Verify(ctx context.Context, ref ident.Ref, o Options) (result
 	if suspended, ok := errors.AsType[suspendedError](err); ok {
 		result.Reason = suspended.Error()
 		return result, nil
+	}
+	if err == nil && !comparedSource && !o.newCopy {
+		result.Reason = cmp.Or(result.Reason, "only its copy was compared, because "+unreadableSource)
 	}
 	return result, err
 }

@@ -30,7 +30,7 @@ func HasGrowingWindow(client *ast.CreateClient) bool {
 	if d != nil && !client.Plugin {
 		d = cmp.Or(client.Type.Short().Descriptor, d) // stored terms omit Sequence
 	}
-	return d != nil && d.Source != nil && (d.Source.Finite || d.Source.Sequence != "")
+	return d != nil && d.Source != nil && (d.Source.Finite || d.Source.Sequence != "" || client.Traits().Captures)
 }
 
 // WithFixedWindow returns an expanded definition with MAX 10000, the default of release 0.3, in place of

@@ -69,7 +69,7 @@ func newerThan02(part any) bool {
 	case *ast.Route:
 		return v.Branch.Omitted
 	case *ast.Connection:
-		return v.Inline() || v.Form != "" && v.Form != ast.ClientFile
+		return v.Inline() || v.Form != "" && v.Form.Short().Inline == nil
 	case *ast.Source:
 		return v.Mode == descriptor.NoAckSequential || v.Quiesce.Mode != descriptor.Suspend
 	case *ast.Sink:

@@ -25,7 +25,6 @@ import (
 	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/plugins/descriptor"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
 
 // A Place is a hash of the names that locate something. It is stored, so every release must compute
@@ -144,7 +143,7 @@ func (c connection) places(role string, keys []string) (places []Place) {
 	names := []string{role, c.kind}
 	for _, key := range keys {
 		value := c.value(key)
-		if key == bundled.TableOption {
+		if key == descriptor.TableOption {
 			value = canonicalTable(value)
 		}
 		names = append(names, key, value)

@@ -36,7 +36,7 @@ func QueryFor(c catalog.Catalog, source ast.Connection) (Query, fault.Diagnostic
 	}
 	if client.Terms() != nil && !client.Traits().Describes {
 		return Query{}, SourceError(source.Span, "a "+string(client.Type)+" source does not describe its columns",
-			"declare them; LIKE SOURCE works with POSTGRES, MYSQL, KAFKA, FILE and S3")
+			"declare them; LIKE SOURCE needs a connector with the trait Describes, such as POSTGRES, KAFKA or FILE")
 	}
 	return Query{
 		Domain: c.Domain, Kind: client.Type.Kind(), Client: client.Config.Texts(), Options: source.Options.Texts(),

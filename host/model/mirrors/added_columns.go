@@ -117,11 +117,11 @@ func withTexts(t descriptor.SourceTable, copiesTypes bool) descriptor.SourceTabl
 }
 
 // forTarget removes what a table has recorded for an earlier target, if that of a mirror cannot use it.
-func forTarget(t descriptor.SourceTable, mirror *ast.CreateMirror) descriptor.SourceTable {
-	if !canReplaceCopy(mirror) {
+func forTarget(t descriptor.SourceTable, s sides) descriptor.SourceTable {
+	if !s.swapsTables {
 		t.History.Replacement = descriptor.Replacement{}
 	}
-	if mirror.Target != nil && !copiesTypes(mirror) {
+	if s.hasTarget && !s.copiesTypes {
 		t.Columns = slices.DeleteFunc(slices.Clone(t.Columns), func(c descriptor.SourceColumn) bool {
 			return c.AsText && t.Columns[columnIndex(t, c.CopyOf)].Type != "TIMESTAMP"
 		})

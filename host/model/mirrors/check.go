@@ -31,21 +31,58 @@ func CanRefresh(definitions catalog.Catalog, mirror *ast.CreateMirror) bool {
 
 // checkClients has the checks that need no connection.
 func checkClients(definitions catalog.Catalog, mirror *ast.CreateMirror) fault.Diagnostics {
+	if errs := slices.Concat(checkSource(definitions, mirror.Source), checkOptions(mirror)); errs != nil {
+		return errs
+	}
 	source, errs := infer.QueryFor(definitions, mirror.Source)
 	if errs != nil || mirror.Target == nil {
 		return errs
 	}
 	name := mirror.Target.Client
-	target := definitions.Find(ident.Ref{Kind: ident.KindClient, Name: name.Name}).(*ast.CreateClient)
+	target := clientOf(definitions, *mirror.Target)
 	if errs := infer.CheckClientType(definitions, name, target, mirror.Target.Form); errs != nil {
 		return errs
 	}
 	if target.Type.Kind() == source.Kind && maps.Equal(target.Config.Texts(), source.Client) {
 		return loopError(mirror)
 	}
-	if side, known := target.Terms().Side(true); known && descriptor.Find(side.Options, descriptor.CreateIfMissing) == nil {
+	side, isSink := target.Terms().Side(true)
+	declares := func(option string) bool { return descriptor.Find(side.Options, option) != nil }
+	upsertsTables := declares(descriptor.TableOption) && target.Traits().Changes == descriptor.ChangesUpserted
+	if target.Terms() != nil && !upsertsTables {
+		return infer.SourceError(name.Span, "CLIENT "+string(name.Name)+" cannot be the target of a mirror",
+			"its connector needs a sink with the options 'table' and 'create_if_missing', and the trait ChangesUpserted")
+	}
+	if isSink && !declares(descriptor.CreateIfMissing) {
 		return infer.SourceError(name.Span, "CLIENT "+string(name.Name)+" was created with a connector that cannot create tables",
 			"drop the client and create it again in one transaction, which keeps positions, or use nervix apply")
+	}
+	return nil
+}
+
+// checkSource rejects a source FROM PLUGIN whose connector cannot list and follow tables.
+func checkSource(definitions catalog.Catalog, source ast.Connection) fault.Diagnostics {
+	client := clientOf(definitions, source)
+	traits := client.Traits()
+	if source.Form != "" || client.Terms() == nil || traits.Captures && traits.Describes {
+		return nil
+	}
+	return infer.SourceError(source.Client.Span, "CLIENT "+string(source.Client.Name)+" cannot be the source of a mirror",
+		"its connector needs the traits Captures and Describes")
+}
+
+// checkOptions rejects the options that a mirror sets for each table.
+func checkOptions(mirror *ast.CreateMirror) fault.Diagnostics {
+	reserved := []string{descriptor.TableOption, descriptor.TablesOption, descriptor.SnapshotOption, descriptor.CreateIfMissing}
+	entries := mirror.Source.Options.Entries
+	if mirror.Target != nil {
+		entries = slices.Concat(entries, mirror.Target.Options.Entries)
+	}
+	for _, e := range entries {
+		if slices.Contains(reserved, e.Key.Value) {
+			return infer.SourceError(e.Key.Span, "a mirror sets the option '"+e.Key.Value+"' itself",
+				"remove it; TABLES and EXCEPT select the tables")
+		}
 	}
 	return nil
 }
@@ -59,7 +96,7 @@ func checkClients(definitions catalog.Catalog, mirror *ast.CreateMirror) fault.D
 // SourceOf returns descriptor.TargetTable.Source for the emitter of a member table.
 func SourceOf(definitions catalog.Catalog, table ast.Definition) (none descriptor.MirrorSource) {
 	mirror, ok := definitions.Find(ident.Ref{Kind: ident.KindMirror, Name: table.Head().MemberOf}).(*ast.CreateMirror)
-	if !ok || !copiesTypes(mirror) || !definitions.HasDependencies(mirror) {
+	if !ok || !definitions.HasDependencies(mirror) || !sidesOf(definitions, mirror).copiesTypes {
 		return none
 	}
 	query, _ := infer.QueryFor(definitions, mirror.Source) // Check reports its errors
@@ -87,7 +124,7 @@ func loopError(mirror *ast.CreateMirror) fault.Diagnostics {
 // describeTarget describes the target of a mirror as if it were the source. The result is zero if it is
 // another system, or if that fails, as it does for a database that lacks the source's publication.
 func (d Domain) describeTarget(mirror *ast.CreateMirror) (none descriptor.Catalog) {
-	if d.Describe == nil || mirror.Target == nil || mirror.Target.Form != mirror.Source.Form {
+	if d.Describe == nil || !sidesOf(d.After, mirror).copiesTypes {
 		return none
 	}
 	connection := mirror.Source

@@ -70,6 +70,28 @@ func evolve(old, now descriptor.SourceTable, copiesTypes bool) (next descriptor.
 	return next, ""
 }
 
+// withKnownTypes returns now with the types of old, unless they have become wider. It leaves exact types
+// as they are. A sample may just miss the values that an earlier one has found.
+func withKnownTypes(old, now descriptor.SourceTable) descriptor.SourceTable {
+	if !now.Sampled {
+		return now
+	}
+	now.Columns = slices.Clone(now.Columns)
+	for i, is := range now.Columns {
+		at := columnIndex(old, is.Name)
+		if at < 0 {
+			continue
+		}
+		was := old.Columns[at]
+		widens := was.Type != is.Type && is.Type == "VARCHAR" || was.Type == "BIGINT" && is.Type == "DOUBLE"
+		wasGuess, isGuess := was.SourceType == "", is.SourceType == ""
+		if wasGuess == isGuess && !widens || isGuess && !wasGuess {
+			now.Columns[i].Type, now.Columns[i].SourceType = was.Type, was.SourceType
+		}
+	}
+	return now
+}
+
 // maxFormerTypes bounds the history of a column. A copy that is further behind is not altered.
 const maxFormerTypes = 8
 

@@ -14,7 +14,6 @@ import (
 	"github.com/nervix-go/nervix/host/model/sinkid"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/plugins/descriptor"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
 
 const (
@@ -55,16 +54,16 @@ func TargetTableName(definitions catalog.Catalog, member *ast.CreateTable) strin
 	if !ok || emitter.MemberOf != member.MemberOf {
 		return ""
 	}
-	parts := bundled.SplitTableName(emitter.Sink.Options.Texts()[bundled.TableOption])
+	parts := descriptor.SplitTableName(emitter.Sink.Options.Texts()[descriptor.TableOption])
 	return parts[len(parts)-1]
 }
 
 // WithTableName returns a copy of the options of a member's sink with another name for its table.
 func WithTableName(options map[string]string, rename func(string) string) map[string]string {
-	parts := bundled.SplitTableName(options[bundled.TableOption])
+	parts := descriptor.SplitTableName(options[descriptor.TableOption])
 	parts[len(parts)-1] = rename(parts[len(parts)-1])
 	options = maps.Clone(options)
-	options[bundled.TableOption] = bundled.JoinTableName(parts...)
+	options[descriptor.TableOption] = descriptor.JoinTableName(parts...)
 	return options
 }
 
@@ -103,10 +102,11 @@ func (r *refresh) withTable(connection ast.Connection, table, flag string) ast.C
 	connection.Span = r.Span
 	connection.Client.Span = r.Span
 	entries := slices.DeleteFunc(slices.Clone(connection.Options.Entries), func(e ast.MapEntry) bool {
-		return e.Key.Value == ast.NamespaceOption
+		return e.Key.Value == ast.NamespaceOption && flag == descriptor.CreateIfMissing
 	})
+	connection.Options.Omitted = false
 	connection.Options.Entries = append(entries,
-		ast.MapEntry{Key: ast.Text{Value: bundled.TableOption}, Value: &ast.Literal{Kind: ast.LiteralString, Text: table}},
+		ast.MapEntry{Key: ast.Text{Value: descriptor.TableOption}, Value: &ast.Literal{Kind: ast.LiteralString, Text: table}},
 		ast.MapEntry{Key: ast.Text{Value: flag}, Value: &ast.Literal{Kind: ast.LiteralBool, Bool: true}})
 	return connection
 }
@@ -114,7 +114,7 @@ func (r *refresh) withTable(connection ast.Connection, table, flag string) ast.C
 func (r *refresh) memberTable(name ident.Name, source descriptor.SourceTable) (*ast.CreateTable, fault.Diagnostics) {
 	return infer.WithInferred(&ast.CreateTable{
 		Create: r.memberHead(name), Like: &ast.LikeSource{}, Text: ast.SQLText{Value: "(LIKE SOURCE)"},
-		Source: ast.Source{Connection: r.withTable(r.mirror.Source, source.Source, bundled.SnapshotOption)},
+		Source: ast.Source{Connection: r.withTable(r.mirror.Source, source.Source, descriptor.SnapshotOption)},
 	}, &source)
 }
 
@@ -141,8 +141,8 @@ func (r *refresh) putMember(table *ast.CreateTable, targetName string) {
 		return
 	}
 	r.targets[targetName] = true
-	namespace := bundled.SplitTableName(targetNamespace(r.mirror))
-	sink := r.withTable(*target, bundled.JoinTableName(append(namespace, targetName)...), descriptor.CreateIfMissing)
+	namespace := descriptor.SplitTableName(targetNamespace(r.mirror))
+	sink := r.withTable(*target, descriptor.JoinTableName(append(namespace, targetName)...), descriptor.CreateIfMissing)
 	defaults.FillOptions(&sink.Options, target.Form.Short().Sink.Mirror.Phrases, false)
 	emitter := &ast.CreateEmitter{
 		Create: r.memberHead(table.DefName()), Attachment: ast.Attached,

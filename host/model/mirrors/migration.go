@@ -9,14 +9,13 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // migrate returns what a table has inferred after a change that evolve has refused. The columns record
 // their former names and types, so that the target can be altered in place while the stored table is read
 // again. ok is false if the target has to be replaced instead.
-func migrate(mirror *ast.CreateMirror, old, now descriptor.SourceTable) (next descriptor.SourceTable, ok bool) {
+func migrate(s sides, old, now descriptor.SourceTable) (next descriptor.SourceTable, ok bool) {
 	has := func(t descriptor.SourceTable, name string) bool { return columnIndex(t, name) >= 0 }
 	unmatched, key := slices.Clone(now.Columns), slices.Clone(old.Key)
 	next = now
@@ -36,7 +35,7 @@ func migrate(mirror *ast.CreateMirror, old, now descriptor.SourceTable) (next de
 			continue
 		}
 		keyIndex := slices.Index(old.Key, was.Name)
-		is, ok := migrateColumn(mirror, was, unmatched[at], slices.Contains(now.Key, unmatched[at].Name))
+		is, ok := migrateColumn(s, was, unmatched[at], slices.Contains(now.Key, unmatched[at].Name))
 		if !ok {
 			return now, false
 		}
@@ -48,9 +47,9 @@ func migrate(mirror *ast.CreateMirror, old, now descriptor.SourceTable) (next de
 		unmatched = slices.Delete(unmatched, at, at+1)
 	}
 	if !slices.Equal(key, now.Key) {
-		// An Iceberg sink replaces all rows of a key, whichever key they were written with. Old rows are
+		// Any other sink replaces all rows of a key, whichever key they were written with. Old rows are
 		// null in a new column of the key, and so are among those that the leader deletes afterwards.
-		if canReplaceCopy(mirror) {
+		if s.swapsTables {
 			return now, false
 		}
 		next.History.Rekeyed = true
@@ -61,20 +60,20 @@ func migrate(mirror *ast.CreateMirror, old, now descriptor.SourceTable) (next de
 
 // migrateColumn adds the history of a column to its new description, and reports whether the target of
 // a mirror can follow.
-func migrateColumn(mirror *ast.CreateMirror, was, is descriptor.SourceColumn, inKey bool) (descriptor.SourceColumn, bool) {
+func migrateColumn(s sides, was, is descriptor.SourceColumn, inKey bool) (descriptor.SourceColumn, bool) {
 	is.FormerNames, is.FormerTypes = was.FormerNames, was.FormerTypes
 	if is.Name != was.Name {
 		is.FormerNames = appendHistory(was.FormerNames, was.Name)
 	}
-	if mirror.Target == nil {
+	if !s.hasTarget {
 		return is, true
 	}
-	if !canReplaceCopy(mirror) && is.Type != was.Type { // an Iceberg sink replaces just the column
+	if !s.swapsTables && is.Type != was.Type { // the sink replaces just the column
 		is.FormerTypes = appendHistory(was.FormerTypes, cmp.Or(was.SourceType, was.Type))
 		return is, true
 	}
-	if mirror.Target.Form != mirror.Source.Form { // only sinks of the source's own system alter types
-		renamesSortingKey := inKey && is.Name != was.Name && mirror.Target.Form == ast.ClientClickHouse
+	if !s.copiesTypes { // only sinks of the source's own system alter types
+		renamesSortingKey := inKey && is.Name != was.Name && s.target.FixedKeyNames
 		return is, is.Type == was.Type && !renamesSortingKey
 	}
 	is.FormerTypes = formerTypes(was, is.SourceType)
@@ -95,11 +94,6 @@ func convertsInPlace(from, to string) bool {
 		return true
 	}
 	return to == "VARCHAR" || isExact(from) && isExact(to)
-}
-
-// canReplaceCopy reports whether the target of a mirror can swap tables. Not all Iceberg catalogs can.
-func canReplaceCopy(mirror *ast.CreateMirror) bool {
-	return mirror.Target != nil && targetNamespace(mirror) == ""
 }
 
 // withNewCopy returns a table with a further descriptor.Replacement. old is its previous definition.

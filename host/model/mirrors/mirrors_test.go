@@ -23,7 +23,6 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/parse"
 	"github.com/nervix-go/nervix/host/nspl/print"
 	"github.com/nervix-go/nervix/plugins/descriptor"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
 
 const mirrorClients = `
@@ -34,7 +33,7 @@ const shopMirror = "CREATE MIRROR shop FROM MYSQL db TO CLICKHOUSE ch;"
 
 // sourceTable returns a table whose first column is its key. Each column is "name type [id]".
 func sourceTable(schema, name string, columns ...string) descriptor.SourceTable {
-	t := descriptor.SourceTable{Schema: schema, Name: name, Source: bundled.JoinTableName(schema, name)}
+	t := descriptor.SourceTable{Schema: schema, Name: name, Source: descriptor.JoinTableName(schema, name)}
 	for _, column := range columns {
 		words := append(strings.Fields(column), "")
 		t.Columns = append(t.Columns, descriptor.SourceColumn{Name: words[0], Type: words[1], SourceType: words[1], ID: words[2]})

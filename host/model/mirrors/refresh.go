@@ -72,6 +72,7 @@ type refresh struct {
 	Request
 	validator Validator
 	mirror    *ast.CreateMirror
+	sides     sides
 	state     ast.MirrorState
 	result    Result
 	// targets has the names of the tables that the members, or those of other mirrors, write to.
@@ -85,7 +86,7 @@ type refresh struct {
 // replaces, as it does without Domain.Describe.
 func Refresh(d Domain, mirror *ast.CreateMirror, request Request, validator Validator) (Result, fault.Diagnostics) {
 	r := &refresh{
-		Domain: d, Request: request, validator: validator, mirror: mirror,
+		Domain: d, Request: request, validator: validator, mirror: mirror, sides: sidesOf(d.After, mirror),
 		result: Result{Resets: map[ident.Ref]string{}}, targets: map[string]bool{},
 	}
 	r.reserveForeignTargets()
@@ -137,7 +138,7 @@ func (r *refresh) follow(members []*ast.CreateTable, found descriptor.Catalog) {
 	}
 	r.skipOwnCopies(found.Database, selected)
 	for _, source := range slices.SortedFunc(maps.Values(selected), plainNamesFirst) {
-		if isMigrationTable(r.mirror, source, known) {
+		if r.sides.source.WorkTables && isMigrationTable(r.mirror, source, known) {
 			r.skip(source, "it is named like a work table of an online schema change; to copy it, name it in TABLES")
 		} else {
 			r.addMember(source)
@@ -171,8 +172,9 @@ func (r *refresh) adoptMembers() []*ast.CreateTable {
 	name := r.mirror.DefName()
 	if r.mirror.Mirror == nil {
 		for _, old := range Tables(r.Before, name) {
-			if old.Source.Form == r.mirror.Source.Form && selects(r.mirror, *old.Inferred) && !r.isTaken(old.DefName()) {
-				table, _ := r.memberTable(old.DefName(), forTarget(*old.Inferred, r.mirror)) // it was valid
+			sameKind := r.Before.Client(old).Type == clientOf(r.After, r.mirror.Source).Type
+			if sameKind && selects(r.mirror, *old.Inferred) && !r.isTaken(old.DefName()) {
+				table, _ := r.memberTable(old.DefName(), forTarget(*old.Inferred, r.sides)) // it was valid
 				r.putMember(table, cmp.Or(TargetTableName(r.Before, old), r.newTargetName(*old.Inferred)))
 			}
 		}

@@ -10,7 +10,6 @@ import (
 
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/plugins/descriptor"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
 
 // tableIdentity is the schema and the name of a table in its source.
@@ -37,12 +36,12 @@ func selects(mirror *ast.CreateMirror, t descriptor.SourceTable) bool {
 // its new version, its old version and their bookkeeping. They also prepend underscores.
 var migrationSuffix = regexp.MustCompile(`_(gho|ghc|ghk|(\d{14}_)?del|new|old)$`)
 
-// isMigrationTable reports whether t is the work table of an online schema change of a known MySQL
+// isMigrationTable reports whether t is the work table of an online schema change of a known
 // table. Its copy would stay behind when the tool drops it. A table that TABLES names exactly is none.
 func isMigrationTable(mirror *ast.CreateMirror, t descriptor.SourceTable, known map[tableIdentity]bool) bool {
 	namesExactly := func(glob ast.Text) bool { return slices.Contains(spellingsOf(t), glob.Value) }
 	original := migrationSuffix.ReplaceAllString(t.Name, "")
-	if mirror.Source.Form != ast.ClientMySQL || original == t.Name || slices.ContainsFunc(mirror.Tables, namesExactly) {
+	if original == t.Name || slices.ContainsFunc(mirror.Tables, namesExactly) {
 		return false
 	}
 	for strings.HasPrefix(original, "_") {
@@ -64,7 +63,7 @@ func matchesGlob(t descriptor.SourceTable, glob ast.Text) bool {
 
 // spellingsOf returns the names by which a glob can select a table.
 func spellingsOf(t descriptor.SourceTable) []string {
-	return []string{SourceTableName(t), strings.Join(bundled.SplitTableName(t.Source), ".")}
+	return []string{SourceTableName(t), strings.Join(descriptor.SplitTableName(t.Source), ".")}
 }
 
 // withoutSlashes replaces the separator of path.Match, which is an ordinary character in the name of a table.

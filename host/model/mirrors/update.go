@@ -23,13 +23,9 @@ type update struct {
 	reset string
 }
 
-// copiesTypes reports whether the target of a mirror has the source's own types.
-func copiesTypes(mirror *ast.CreateMirror) bool {
-	return mirror.Target != nil && mirror.Target.Form == mirror.Source.Form
-}
-
 // updateMember makes a member follow its source table, or records why that must wait.
 func (r *refresh) updateMember(old *ast.CreateTable, source descriptor.SourceTable) {
+	source = withKnownTypes(*old.Inferred, source)
 	source.History = r.historyOf(old)
 	u := r.planUpdate(old, source)
 	if source.History.HasUnfitValues && r.mirror.Target != nil {
@@ -114,20 +110,20 @@ func (r *refresh) historyOf(member *ast.CreateTable) descriptor.MirrorHistory {
 func (r *refresh) planUpdate(member *ast.CreateTable, source descriptor.SourceTable) update {
 	stored := *member.Inferred
 	old := withoutCopies(stored)
-	next, conflict := evolve(old, source, copiesTypes(r.mirror))
+	next, conflict := evolve(old, source, r.sides.copiesTypes)
 	takenName := nameConflict(stored, source)
 	u := update{reset: cmp.Or(conflict, takenName)}
 	if u.reset == "" {
 		return update{next: withColumnsOf(stored, next)}
 	}
 
-	next, inPlace := migrate(r.mirror, old, source)
+	next, inPlace := migrate(r.sides, old, source)
 	switch {
 	case inPlace && takenName == "" && r.canKeepReaders(member, next):
 		return update{next: withColumnsOf(stored, next)}
 	case r.mirror.Target == nil:
 		next = source
-	case canReplaceCopy(r.mirror) && (!inPlace || source.Keyless): // all keyless rows would get new keys
+	case r.sides.swapsTables && (!inPlace || source.Keyless): // all keyless rows would get new keys
 		next = withNewCopy(old, source)
 	}
 	u.next = withAliasesOf(stored, next)
@@ -160,7 +156,7 @@ func (r *refresh) canKeepReaders(member *ast.CreateTable, next descriptor.Source
 // addTexts returns next with its text columns. If the first ones would affect a reader, it records
 // them as pending and returns next itself, so that other changes need not wait.
 func (r *refresh) addTexts(member *ast.CreateTable, next descriptor.SourceTable) descriptor.SourceTable {
-	extended := withTexts(next, copiesTypes(r.mirror))
+	extended := withTexts(next, r.sides.copiesTypes)
 	if len(extended.Columns) == len(next.Columns) || member.Inferred.HasTexts() {
 		return extended
 	}

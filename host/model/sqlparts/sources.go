@@ -8,7 +8,6 @@ import (
 	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/plugins/descriptor"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
 
 // Endless reports whether a source of a relay may never finish.
@@ -49,8 +48,11 @@ func CanReplay(definitions catalog.Catalog, ref ident.Ref) bool {
 // TakesSnapshot reports whether an ingestor or table has SNAPSHOT.
 func TakesSnapshot(def ast.Definition) bool {
 	source, _ := ast.ConnectionOf(def)
-	return source != nil && source.Options.Find(bundled.SnapshotOption) != nil &&
-		source.Form.HasSourceOption(bundled.SnapshotOption)
+	if source == nil || source.Options.Texts()[descriptor.SnapshotOption] != "true" {
+		return false
+	}
+	table, isTable := def.(*ast.CreateTable)
+	return isTable && table.Captured() || source.Form.HasSourceOption(descriptor.SnapshotOption)
 }
 
 // TableOf returns the table whose source a generated ingestor reads.

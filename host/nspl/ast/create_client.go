@@ -49,6 +49,9 @@ func (c *CreateClient) Terms() *descriptor.Descriptor {
 	return cmp.Or(c.Descriptor, c.Type.Short().Descriptor)
 }
 
+// IsBundled reports whether the client is written in the short form of a bundled connector.
+func (c *CreateClient) IsBundled() bool { return !c.Plugin && c.Type.Short().Descriptor != nil }
+
 // Rules returns the rules for the client and its users. A client of a bundled kind has those of this
 // version, unless its connector brought its own. c may be nil.
 func (c *CreateClient) Rules() descriptor.Rules {
@@ -74,6 +77,12 @@ func (c *CreateClient) Traits() descriptor.Traits {
 	builtin := c.Type.Traits()
 	if d := c.Terms(); d != nil {
 		traits = *cmp.Or(d.Traits, &builtin)
+	}
+	// A replacement of a bundled connector keeps the types of values that it has always got.
+	if c.Plugin && (c.Descriptor == nil || c.Descriptor.Traits == nil || c.Descriptor.Builtin) {
+		traits.Dates, traits.NestedValues = false, false
+	} else if !c.Plugin {
+		traits.NestedValues = traits.NestedValues || builtin.NestedValues
 	}
 	// A replacement of a bundled connector must not turn deletes into inserts by omitting this trait.
 	if traits.Changes == "" {

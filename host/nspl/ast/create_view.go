@@ -190,9 +190,16 @@ func AsKeyedTable(def Definition) *CreateTable {
 	return nil
 }
 
-// Captured reports whether the table follows a table of a database, and so has no DECODE.
+// Captured reports whether the table follows a table of a database, and so has no DECODE. After FROM
+// PLUGIN, only the lack of DECODE shows that. The model then requires the trait Captures of the client.
 func (c *CreateTable) Captured() bool {
-	return (len(c.Key) > 0 || c.Like != nil) && c.Source.Form.Traits().Captures
+	if len(c.Key) == 0 && c.Like == nil {
+		return false
+	}
+	if c.Source.Form == "" {
+		return !c.Source.Inline() && c.Decode == (Coding{})
+	}
+	return c.Source.Form.Traits().Captures
 }
 
 // DefKind returns KindView.

@@ -10,7 +10,6 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/secret"
 	"github.com/nervix-go/nervix/plugins/descriptor"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
 
 const (
@@ -76,7 +75,7 @@ func HideConnectionSecrets(def Definition, terms *descriptor.Descriptor) (change
 		return changed
 	}
 	// The stored descriptor of a bundled connector has no traits.
-	isHTTP := terms.Kind == bundled.HTTP().Kind || terms.Traits != nil && terms.Traits.HTTPSink
+	isHTTP := TypeOfKind(terms.Kind).Traits().HTTPSink || terms.Traits != nil && terms.Traits.HTTPSink
 	return emitter.hideRequestSecrets(isHTTP) || changed
 }
 

@@ -4,6 +4,7 @@ package ast
 
 import (
 	"strconv"
+	"strings"
 
 	"github.com/nervix-go/nervix/plugins/descriptor"
 	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
@@ -17,6 +18,8 @@ type ShortForm struct {
 	// Descriptor validates clients of this type when no node provides one. It is nil if the form
 	// never takes a named client.
 	Descriptor *descriptor.Descriptor
+	// Parquet returns the descriptor that takes its place for PARQUET. It is nil if the form lacks that format.
+	Parquet func() *descriptor.Descriptor
 	// Inline is the client to use when none is named, or nil if a name is required. Without a
 	// name, the first phrase loses its keywords too: `FROM FILE 'x'`.
 	Inline *CreateClient
@@ -127,10 +130,14 @@ const (
 	ClientEndpoint ClientType = "ENDPOINT"
 )
 
-// PluginForm is the generic form. Its OPTIONS precede the phrases. It must not be modified.
+// PluginForm is the generic form. Its OPTIONS precede the phrases, which are printed among them. It must not be modified.
 var PluginForm = ShortForm{
-	Source: ShortSide{Modes: SourceModes, Quiesce: QuiesceModes},
-	Sink:   ShortSide{Phrases: []Phrase{valuesPhrase}, Modes: SinkModes, Payload: AnyPayload},
+	Source: ShortSide{
+		Phrases: []Phrase{snapshotPhrase, tablePhrase}, Modes: SourceModes, Quiesce: QuiesceModes, Mirror: &ShortSide{},
+	},
+	Sink: ShortSide{
+		Phrases: []Phrase{createPhrase, valuesPhrase}, Modes: SinkModes, Payload: AnyPayload, Mirror: &ShortSide{},
+	},
 }
 
 // ShortForms lists all short forms. It must not be modified.
@@ -151,6 +158,7 @@ var ShortForms = []ShortForm{
 			Modes:   []descriptor.Mode{descriptor.Ack},
 		},
 		Descriptor: fileRoot.Descriptor,
+		Parquet:    func() *descriptor.Descriptor { return bundled.Parquet("file") },
 		Inline:     fileRoot,
 	},
 	{Type: "STDIN", Source: ShortSide{Modes: standardStreams.Descriptor.Source.Modes}, Inline: standardStreams},
@@ -209,12 +217,9 @@ var ShortForms = []ShortForm{
 	{
 		Type: ClientPostgres,
 		Source: ShortSide{
-			Phrases: []Phrase{
-				slotPhrase, publicationPhrase, snapshotPhrase,
-				{Words: "TABLE", Operand: External, Key: bundled.TableOption, Optional: true},
-			},
-			Modes:  bundled.Postgres().Source.Modes,
-			Mirror: &ShortSide{Phrases: []Phrase{slotPhrase, publicationPhrase}},
+			Phrases: []Phrase{slotPhrase, publicationPhrase, snapshotPhrase, tablePhrase},
+			Modes:   bundled.Postgres().Source.Modes,
+			Mirror:  &ShortSide{Phrases: []Phrase{slotPhrase, publicationPhrase}},
 		},
 		Sink: ShortSide{
 			Phrases: []Phrase{
@@ -299,6 +304,17 @@ func (t ClientType) Traits() descriptor.Traits {
 	}
 	return descriptor.Traits{}
 }
+
+// Parquet returns a new descriptor that takes the place of the type's own for PARQUET, or nil.
+func (t ClientType) Parquet() *descriptor.Descriptor {
+	if describe := t.Short().Parquet; describe != nil {
+		return describe()
+	}
+	return nil
+}
+
+// TypeOfKind returns the type of the clients that a connector serves.
+func TypeOfKind(kind string) ClientType { return ClientType(strings.ToUpper(bundled.ClientKind(kind))) }
 
 // Short returns the short form of a type, or PluginForm if it has none.
 func (t ClientType) Short() ShortForm {

@@ -8,13 +8,15 @@ import (
 )
 
 var (
-	slotPhrase        = external("SLOT", bundled.SlotOption)
+	slotPhrase        = external("SLOT", descriptor.SlotOption)
 	publicationPhrase = external("PUBLICATION", "publication")
-	snapshotPhrase    = flag("SNAPSHOT", bundled.SnapshotOption)
+	snapshotPhrase    = flag("SNAPSHOT", descriptor.SnapshotOption)
 	createPhrase      = flag("CREATE IF MISSING", descriptor.CreateIfMissing)
 	insertPhrase      = Phrase{
 		Words: "INSERT TO TABLE", Operand: External, Key: "table", Missing: "write INSERT TO TABLE 'name'",
 	}
+	// tablePhrase is optional, because the ingestor that the tables share has none.
+	tablePhrase = Phrase{Words: "TABLE", Operand: External, Key: descriptor.TableOption, Optional: true}
 )
 
 var tableSink = ShortSide{
@@ -31,8 +33,7 @@ var tableSink = ShortSide{
 var mysqlForm = ShortForm{
 	Type: ClientMySQL,
 	Source: ShortSide{
-		// TABLE is optional, because the ingestor that the tables share has none.
-		Phrases: []Phrase{snapshotPhrase, {Words: "TABLE", Operand: External, Key: bundled.TableOption, Optional: true}},
+		Phrases: []Phrase{snapshotPhrase, tablePhrase},
 		Modes:   bundled.MySQL().Source.Modes,
 		Mirror:  &ShortSide{},
 	},

@@ -64,6 +64,7 @@ var s3Form = ShortForm{
 		Modes:   []descriptor.Mode{descriptor.Ack},
 	},
 	Descriptor: new(bundled.S3()),
+	Parquet:    func() *descriptor.Descriptor { return bundled.Parquet("s3") },
 }
 
 var (

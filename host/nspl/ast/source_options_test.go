@@ -6,14 +6,14 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // These options change how the host treats a source, so no connector may declare one by accident.
 func TestHasSourceOption(t *testing.T) {
 	for option, owners := range map[string][]ClientType{
-		bundled.SlotOption: {ClientPostgres}, bundled.SnapshotOption: {ClientPostgres, ClientMySQL},
-		bundled.UpsertsOption: {ClientKafka},
+		descriptor.SlotOption: {ClientPostgres}, descriptor.SnapshotOption: {ClientPostgres, ClientMySQL},
+		descriptor.UpsertsOption: {ClientKafka},
 	} {
 		for _, form := range append([]ShortForm{PluginForm, clientRowsForm}, ShortForms...) {
 			if got := form.Type.HasSourceOption(option); got != slices.Contains(owners, form.Type) {

@@ -128,8 +128,9 @@ func (p *parser) connection(form ast.ShortForm, side ast.ShortSide, values *ast.
 		phrases = phrases[1:]
 	}
 	p.phrases(phrases, into)
-	if p.advice = ""; form.Type != "" {
-		c.Options.Node = p.from(start)
+	p.advice = ""
+	if form.Type != "" || c.Options.Omitted && len(c.Options.Entries) > 0 {
+		c.Options.Node, c.Options.Omitted = p.from(start), false
 	}
 	return c
 }

@@ -34,6 +34,7 @@ func (p *parser) mirrorSide(sideOf func(ast.ShortForm) *ast.ShortSide) ast.Conne
 			forms = append(forms, choice[ast.ShortForm]{cmp.Or(side.Keyword, string(form.Type)), form})
 		}
 	}
+	forms = append(forms, choice[ast.ShortForm]{"PLUGIN", ast.PluginForm})
 	start := p.tok.Span.Offset
 	form := choose(p, forms)
 	c := p.connection(form, *sideOf(form), nil)

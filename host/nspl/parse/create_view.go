@@ -9,7 +9,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/lex"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 func parseCreateView(p *parser, _ ast.Ident) created { return p.view(false) }
@@ -86,12 +86,16 @@ func parseCreateTable(p *parser, _ ast.Ident) created {
 	s.Source = p.source()
 	traits := s.Source.Form.Traits()
 	switch {
+	case s.Source.Form == "" && s.Captured():
+		if p.accept("DECODE") {
+			s.Decode = p.tableCoding(s.Like != nil)
+		}
 	case s.Captured():
 		if p.is("DECODE") {
 			p.unsupported("DECODE on a "+traits.SystemName+" table with a key",
 				"name its source instead: SNAPSHOT TABLE 'schema.table'")
 		}
-	case traits.Captures && s.Source.Options.Find(bundled.TableOption) != nil:
+	case traits.Captures && s.Source.Options.Find(descriptor.TableOption) != nil:
 		p.unsupportedAt(s.Source.Span, "following a "+traits.SystemName+" table without a PRIMARY KEY",
 			"add PRIMARY KEY (column, ...) to the columns, as the source table has it")
 	case s.Source.Form != ast.ClientRows:

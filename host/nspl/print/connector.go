@@ -168,6 +168,9 @@ func (p *printer) connection(line string, c ast.Connection, side ast.ShortSide, 
 				p.line(4, phrase.Words+" "+Expr(x))
 			}
 		default:
+			if c.Form == "" { // it is among the OPTIONS
+				continue
+			}
 			words := strings.Join(phraseWords(phrase, c), " ")
 			if first, _, _ := strings.Cut(words, " "); i > 0 && (first == "ON" || first == "LOCATION" || first == "COMMIT") {
 				p.line(4, words)

@@ -10,7 +10,6 @@ import (
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/plugins/descriptor"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
 
 // captureLines describes the retained log and the snapshots of a source. status may be nil.
@@ -55,7 +54,7 @@ func KeyedTable(graph *model.Graph, table *ast.CreateTable, ingestor, stored Par
 	if seen := orZero(ingestor.Seen.Ingestor); seen.Capture != nil {
 		own := *seen.Capture
 		own.Snapshots = slices.DeleteFunc(slices.Clone(own.Snapshots), func(s descriptor.SnapshotProgress) bool {
-			return s.Table != written[bundled.TableOption]
+			return s.Table != written[descriptor.TableOption]
 		})
 		seen.Capture = &own
 		ingestor.Seen.Ingestor = &seen

@@ -5,11 +5,10 @@ package describe
 import (
 	"cmp"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/nervix-go/nervix/host/model"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
 // EmitterStatus is the state of a sink.
@@ -87,7 +86,7 @@ func Emitter(plan *model.Emitter, at Placement, seen EmitterObservation) Inspect
 		pair{"from", from(def.Inputs)},
 		pair{"attachment", def.Attachment.String()},
 		pair{"codec", codec},
-		pair{"sink", strings.ToUpper(bundled.ClientKind(plan.Sink.Kind))},
+		pair{"sink", string(ast.TypeOfKind(plan.Sink.Kind))},
 		pair{"client", optional(string(plan.Client.Ref.Name))},
 		pair{"options", options(plan.Sink.Shown)},
 		pair{"construction", construction(def.Construct)},

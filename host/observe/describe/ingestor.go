@@ -4,13 +4,12 @@ package describe
 
 import (
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/print"
 	"github.com/nervix-go/nervix/plugins/descriptor"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
 
 // IngestorStatus is the state of a source.
@@ -113,7 +112,7 @@ type Blocked struct {
 // Ingestor describes an ingestor.
 func Ingestor(plan *model.Ingestor, at Placement, seen IngestorObservation) Inspection {
 	lines := append(head(plan.Ref, at),
-		pair{"source", strings.ToUpper(bundled.ClientKind(plan.Source.Kind))},
+		pair{"source", string(ast.TypeOfKind(plan.Source.Kind))},
 		pair{"client", optional(string(plan.Client.Ref.Name))},
 		pair{"options", options(plan.Source.Shown)},
 		pair{"codec", plan.Codec.Name()},

@@ -75,7 +75,7 @@ func mirrorSide(c *ast.Connection) any {
 	if c == nil {
 		return nil
 	}
-	return string(c.Form) + " " + string(c.Client.Name)
+	return cmp.Or(string(c.Form), "PLUGIN") + " " + string(c.Client.Name)
 }
 
 func tableReasons(list []ast.TableReason) rows {

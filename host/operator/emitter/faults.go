@@ -12,7 +12,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/loss"
 	"github.com/nervix-go/nervix/host/operator/connector"
 	"github.com/nervix-go/nervix/host/operator/runtime"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // applyAnswers applies the answers to one attempt.
@@ -29,7 +29,7 @@ func (e *Emitter) applyAnswers(l *lanes.Lane, answers []connector.SinkAnswer) {
 		if a.Doubt != "" {
 			e.markDelivered(l, []connector.SinkAnswer{a}, loss.MissedChange, a.Doubt)
 		}
-		deferred := a.Rejected == bundled.Deferred
+		deferred := a.Rejected == descriptor.Deferred
 		if deferred && !e.pending.keepsFailures() {
 			a.Rejected = ""
 		} else if deferred && e.once != nil {

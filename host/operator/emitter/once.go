@@ -66,7 +66,7 @@ type onceDriver struct {
 	stored  bool   // a write has begun since the last upkeep
 	// inherited is set until the outcome of a predecessor's last commit is known.
 	inherited bool
-	// sinkDeferred means that the sink has staged a row which counts as rejected; see bundled.Deferred.
+	// sinkDeferred means that the sink has staged a row which counts as rejected; see descriptor.Deferred.
 	sinkDeferred bool
 
 	origins origin.Rows // of the batch that is being collected

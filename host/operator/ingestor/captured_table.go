@@ -12,11 +12,11 @@ import (
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/operator/runtime"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // The SQL tables of one replication slot share an ingestor, which is named after the first. Each has
-// one route, in the order of bundled.TablesOption, and failures are reported under that table's name.
+// one route, in the order of descriptor.TablesOption, and failures are reported under that table's name.
 
 func (i *instance) sharedByTables() bool { return i.plan.Tables != nil }
 
@@ -50,7 +50,7 @@ func (g *group) reportToTables(l *lanes.Lane, failures []runtime.Failure, src ru
 // failedTable returns the number of the table that an undecodable change belongs to, or 0. It
 // removes that number from the reason of an error of the source.
 func failedTable(f *runtime.Failure) (number int) {
-	reason, suffix, found := strings.Cut(f.Reason, bundled.ErrorTable)
+	reason, suffix, found := strings.Cut(f.Reason, descriptor.ErrorTable)
 	if found {
 		f.Reason = reason
 		number, _ = strconv.Atoi(suffix)

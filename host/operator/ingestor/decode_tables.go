@@ -16,7 +16,7 @@ import (
 	"github.com/nervix-go/nervix/host/flow/lanes"
 	"github.com/nervix-go/nervix/host/operator/connector"
 	"github.com/nervix-go/nervix/host/operator/upstream"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // tableShare is the part of a group that belongs to one of the tables that share the ingestor.
@@ -43,9 +43,9 @@ type tableSplit struct {
 	counts []int
 }
 
-// tableNumber returns bundled.ChangeTable of a change, or 0. Sources write it first.
+// tableNumber returns descriptor.ChangeTable of a change, or 0. Sources write it first.
 func tableNumber(change []byte) (number int) {
-	const member = `"` + bundled.ChangeTable + `":`
+	const member = `"` + descriptor.ChangeTable + `":`
 	digits, first := bytes.CutPrefix(change, []byte("{"+member))
 	if !first {
 		_, digits, _ = bytes.Cut(change, []byte(member))

@@ -10,7 +10,7 @@ import (
 	"github.com/nervix-go/nervix/host/codec"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/operator/connector"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // errorPayload returns error.payload for a row of payloads, which it may alias. It is empty if the
@@ -28,12 +28,12 @@ func (g *group) errorPayload(payloads *array.Binary, row int) []byte {
 	return payloads.Value(row)
 }
 
-// valuePrefixColumn returns the index of the metadata bundled.ValuePrefix, or -1 if the source has none or
+// valuePrefixColumn returns the index of the metadata descriptor.ValuePrefix, or -1 if the source has none or
 // the ingestor writes no dead letters.
 func valuePrefixColumn(plan *model.Ingestor) int {
 	sendsErrors := func(r model.Route) bool { return r.Policy.Kind == model.PolicySendTo }
 	if plan.Source.Metadata != nil && slices.ContainsFunc(plan.Routes, sendsErrors) {
-		if c, ok := plan.Source.Metadata.Index(bundled.ValuePrefix); ok {
+		if c, ok := plan.Source.Metadata.Index(descriptor.ValuePrefix); ok {
 			return c
 		}
 	}

@@ -18,7 +18,7 @@ import (
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/operator/connector"
 	"github.com/nervix-go/nervix/host/operator/runtime"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // A record that has a dead letter is delivered only through that letter. So an ingestor with replayable letters
@@ -214,7 +214,7 @@ func (g *group) numbers(name string) (column *array.Int64) {
 
 // valuePrefix returns the bytes that the source has removed from the start of a record.
 func (g *group) valuePrefix(row int) []byte {
-	if c := g.i.column(bundled.ValuePrefix); c >= 0 {
+	if c := g.i.column(descriptor.ValuePrefix); c >= 0 {
 		if prefixes, ok := g.batch.Column(c).(*array.Binary); ok && prefixes.IsValid(row) {
 			return prefixes.Value(row)
 		}

@@ -21,7 +21,7 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/operator/connector"
 	"github.com/nervix-go/nervix/host/operator/runtime"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // allTables stands for every table of a slot, where a function takes the index of a table's route.
@@ -78,7 +78,7 @@ func (i *instance) recordLossOf(ref ident.Ref, u loss.Update) {
 	}
 }
 
-// tableNumbered returns the table that has a value of bundled.ChangeTable.
+// tableNumbered returns the table that has a value of descriptor.ChangeTable.
 func (i *instance) tableNumbered(number int) int {
 	switch {
 	case !i.sharedByTables():
@@ -196,7 +196,7 @@ func (g *group) markNulled(nulled []codec.Reject) {
 			rows[n] = int(r.Row)
 		}
 		g.markRows(table, loss.NulledValue, rows, func(n int) string {
-			if g.i.capturesTables() && bytes.Contains(g.payloads().Value(rows[n]), []byte(bundled.OversizedValue)) {
+			if g.i.capturesTables() && bytes.Contains(g.payloads().Value(rows[n]), []byte(descriptor.OversizedValue)) {
 				return g.locate(rows[n], g.place(rows[n])) + "a value makes its row longer than the payload limit"
 			}
 			columnPrefix := fmt.Sprintf("t%d_%.40s_", table+1, g.i.routeOwner(max(table, 0)).Name)

@@ -13,7 +13,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/loss"
 	"github.com/nervix-go/nervix/host/operator/connector"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // missingFieldPrefix precedes the name of a field that some input lacks, where a decoder or a source of
@@ -94,15 +94,15 @@ func (i *instance) markMissingColumns(n connector.Notice) {
 	if !i.capturesTables() || len(n.Unread) == 0 && (unread.columnsRecorded || len(n.CaughtUp) == 0) {
 		return
 	}
-	var tables []bundled.CapturedTable
-	if json.Unmarshal([]byte(i.plan.Source.Options[bundled.TablesOption]), &tables) != nil {
+	var tables []descriptor.CapturedTable
+	if json.Unmarshal([]byte(i.plan.Source.Options[descriptor.TablesOption]), &tables) != nil {
 		return
 	}
 	unread.columnsRecorded = true
 	for index, table := range tables {
 		update := loss.Update{Op: loss.SetUnread, Source: xxh3.HashString("missing column")}
 		for _, column := range slices.Backward(table.Columns) {
-			name := bundled.MissingColumn(table.Source, column.Name)
+			name := descriptor.MissingColumn(table.Source, column.Name)
 			if reason := i.notices.unread[name]; reason != "" {
 				update.Cause = name + ": " + reason
 			}

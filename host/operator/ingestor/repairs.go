@@ -12,25 +12,25 @@ import (
 	"github.com/nervix-go/nervix/host/flow/ack"
 	"github.com/nervix-go/nervix/host/kernel/loss"
 	"github.com/nervix-go/nervix/host/operator/connector"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // A complete snapshot repairs the losses from before its beginning. The ingestor records the beginning
 // before it routes any later row, so a loss within the snapshot is never taken for an earlier one. It
 // records the end once that row and all before it are acknowledged, and so are stored in the table.
 
-func (i *instance) capturesTables() bool { return i.plan.Source.Options[bundled.TablesOption] != "" }
+func (i *instance) capturesTables() bool { return i.plan.Source.CapturesTables() }
 
 // snapshotRepairs reports whether each table that a gap concerns has SNAPSHOT.
 func (i *instance) snapshotRepairs(gap connector.Gap) bool {
-	var tables []bundled.CapturedTable
-	if json.Unmarshal([]byte(i.plan.Source.Options[bundled.TablesOption]), &tables) != nil {
+	var tables []descriptor.CapturedTable
+	if json.Unmarshal([]byte(i.plan.Source.Options[descriptor.TablesOption]), &tables) != nil {
 		return false
 	}
 	if table := i.tableOf(gap); table != allTables && table < len(tables) {
 		return tables[table].Snapshot
 	}
-	return !slices.ContainsFunc(tables, func(t bundled.CapturedTable) bool { return !t.Snapshot })
+	return !slices.ContainsFunc(tables, func(t descriptor.CapturedTable) bool { return !t.Snapshot })
 }
 
 // findSnapshots handles the decoded rows that begin or end a snapshot.
@@ -43,9 +43,9 @@ func (g *group) findSnapshots(d codec.Decoded) {
 		index, _ := i.plan.Codec.Schema.Index(identName(name))
 		return d.Columns[index].(*array.Int64).Values()
 	}
-	for n, op := range column(bundled.ChangeOp) {
-		if op == bundled.OpBeginSnapshot || op == bundled.OpEndSnapshot {
-			g.noteSnapshot(op, i.tableNumbered(int(column(bundled.ChangeTable)[n])), int(d.Rows[n]))
+	for n, op := range column(descriptor.ChangeOp) {
+		if op == descriptor.OpBeginSnapshot || op == descriptor.OpEndSnapshot {
+			g.noteSnapshot(op, i.tableNumbered(int(column(descriptor.ChangeTable)[n])), int(d.Rows[n]))
 		}
 	}
 }
@@ -58,7 +58,7 @@ func (g *group) noteSnapshot(op int64, table, row int) {
 	}
 	switch {
 	case ack.Attempt(token) > 0: // a redelivery is out of order
-	case op == bundled.OpEndSnapshot:
+	case op == descriptor.OpEndSnapshot:
 		state.snapshotEnds[table] = ack.Arrival(token)
 	case slices.Contains(g.laterGaps, table), slices.Contains(g.laterGaps, allTables):
 		// The mark has a gap already that this snapshot does not repair.

@@ -9,7 +9,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/operator/stateful"
 	"github.com/nervix-go/nervix/host/storage/keyed/rowcodec"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // beforeFirstChange is below the number of every change.
@@ -21,33 +21,33 @@ func (m *machine) apply(s *stateful.Step, st *stream, c *change) {
 		return
 	}
 	switch c.op {
-	case bundled.OpUpsert, bundled.OpPatch, bundled.OpRead, bundled.OpReplace:
+	case descriptor.OpUpsert, descriptor.OpPatch, descriptor.OpRead, descriptor.OpReplace:
 		m.upsert(s, st, c)
-	case bundled.OpDelete, bundled.OpRekey:
+	case descriptor.OpDelete, descriptor.OpRekey:
 		m.delete(s, st, c)
-	case bundled.OpTombstone:
+	case descriptor.OpTombstone:
 		m.deleteByRecordKey(s, c.recordKey, nil)
-	case bundled.OpBeginSnapshot:
+	case descriptor.OpBeginSnapshot:
 		// A restore or reset begins a stream. Sinks may then differ from the stored rows. Later snapshots of
 		// that stream must not repeat rows, even if the log has had no change.
 		m.header.resends = m.header.resends || st.number == 0 && m.header.rows > 0
 		st.number = max(st.number, beforeFirstChange)
 		m.header.beginSnapshot()
-	case bundled.OpEndSnapshot:
+	case descriptor.OpEndSnapshot:
 		m.header.resends = false
 		m.header.beginSweep()
-	case bundled.OpTruncate:
+	case descriptor.OpTruncate:
 		m.truncate(version{})
 	default:
-		m.reject(s, "the field "+bundled.ChangeOp+" is not an operation")
+		m.reject(s, "the field "+descriptor.ChangeOp+" is not an operation")
 	}
 	if c.number == 0 && st.number != 0 { // not a change of the log
 		return
 	}
-	if st.rekeyed && c.op != bundled.OpRekey {
+	if st.rekeyed && c.op != descriptor.OpRekey {
 		s.State.Delete(m.branch, rekeyedRows, streamKey(st.id))
 	}
-	st.number, st.rekeyed = c.number, c.op == bundled.OpRekey
+	st.number, st.rekeyed = c.number, c.op == descriptor.OpRekey
 }
 
 // entry returns the entry of a key, which is zero if there is none. It is valid until the next call.
@@ -99,7 +99,7 @@ func (m *machine) upsert(s *stateful.Step, st *stream, c *change) {
 	if !m.requireValues(s, c.row, m.required) {
 		return
 	}
-	if c.op == bundled.OpReplace && m.deleteByRecordKey(s, c.recordKey, c.key) {
+	if c.op == descriptor.OpReplace && m.deleteByRecordKey(s, c.recordKey, c.key) {
 		e = m.entry(s, c.key) // the deletion has reused its memory
 	}
 	m.rewrite(s, &e, c)
@@ -108,7 +108,7 @@ func (m *machine) upsert(s *stateful.Step, st *stream, c *change) {
 // rejectOmission rejects a change whose omitted values are unknown, unless the source will read its row,
 // or the retention would delete that anyway.
 func (m *machine) rejectOmission(s *stateful.Step, c *change) {
-	if c.op != bundled.OpPatch && !m.table.HasExpired(c.row) {
+	if c.op != descriptor.OpPatch && !m.table.HasExpired(c.row) {
 		m.reject(s, "a change omits an unchanged large value, but the table has no row to take it from; "+
 			"set REPLICA IDENTITY FULL on the source table, and update the row again")
 	}
@@ -165,7 +165,7 @@ func (m *machine) delete(s *stateful.Step, st *stream, c *change) {
 		return
 	}
 	e := m.entry(s, c.key)
-	if c.op == bundled.OpRekey {
+	if c.op == descriptor.OpRekey {
 		s.State.Delete(m.branch, rekeyedRows, streamKey(st.id))
 		if row := m.freshRow(e); len(row) > 0 {
 			s.State.Put(m.branch, rekeyedRows, streamKey(st.id), row)
@@ -184,7 +184,7 @@ func (m *machine) write(s *stateful.Step, e entry, c *change) { m.rewrite(s, &e,
 // rewrite is write without a copy. It modifies e.
 func (m *machine) rewrite(s *stateful.Step, e *entry, c *change) {
 	// Each snapshot reads the expired rows again. Views and sinks must not get them each time.
-	if c.op == bundled.OpRead && m.table.HasExpired(c.row) {
+	if c.op == descriptor.OpRead && m.table.HasExpired(c.row) {
 		c = &change{key: c.key}
 	}
 	had, has := len(e.row) > 0, len(c.row) > 0

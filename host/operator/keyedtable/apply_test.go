@@ -14,51 +14,51 @@ import (
 	"github.com/nervix-go/nervix/host/operator/nodetest"
 	"github.com/nervix-go/nervix/host/operator/stateful/statefultest"
 	"github.com/nervix-go/nervix/host/sql"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 func TestLastChangeSent(t *testing.T) {
-	first := event{bundled.OpUpsert, 3, 1, 10, 10}
+	first := event{descriptor.OpUpsert, 3, 1, 10, 10}
 	for name, c := range map[string]struct {
 		events     []event
 		recordKeys string // one letter for each event, if any
 		want       string
 	}{
 		"a repeated change does not replace a newer read": {
-			events: []event{first, {bundled.OpRead, 0, 1, 20, 20}, first},
+			events: []event{first, {descriptor.OpRead, 0, 1, 20, 20}, first},
 			want:   "update|1|20|20",
 		},
 		"an omitted value is not taken from a stale row": {
-			events: []event{first, {op: bundled.OpBeginSnapshot}, {bundled.OpPatch, 5, 1, 20, none}},
+			events: []event{first, {op: descriptor.OpBeginSnapshot}, {descriptor.OpPatch, 5, 1, 20, none}},
 			want:   "insert|1|10|10",
 		},
 		"another snapshot repeats no row of a table that has had no change": {
 			events: []event{
-				{op: bundled.OpBeginSnapshot}, {bundled.OpRead, 0, 1, 10, 10}, {op: bundled.OpEndSnapshot},
-				{op: bundled.OpBeginSnapshot}, {bundled.OpRead, 0, 1, 10, 10}, {op: bundled.OpEndSnapshot},
+				{op: descriptor.OpBeginSnapshot}, {descriptor.OpRead, 0, 1, 10, 10}, {op: descriptor.OpEndSnapshot},
+				{op: descriptor.OpBeginSnapshot}, {descriptor.OpRead, 0, 1, 10, 10}, {op: descriptor.OpEndSnapshot},
 			},
 			want: "insert|1|10|10",
 		},
 		"the first snapshot repeats no row of its backlog": {
-			events: []event{{op: bundled.OpBeginSnapshot}, first, {op: bundled.OpBeginSnapshot}, {bundled.OpRead, 0, 1, 10, 10}},
+			events: []event{{op: descriptor.OpBeginSnapshot}, first, {op: descriptor.OpBeginSnapshot}, {descriptor.OpRead, 0, 1, 10, 10}},
 			want:   "insert|1|10|10",
 		},
 		"a tombstone deletes the last row with its record key": {
 			events: []event{
-				first, {bundled.OpUpsert, 5, 2, 20, 20}, {bundled.OpUpsert, 7, 1, 30, 30}, {op: bundled.OpTombstone},
+				first, {descriptor.OpUpsert, 5, 2, 20, 20}, {descriptor.OpUpsert, 7, 1, 30, 30}, {op: descriptor.OpTombstone},
 			},
 			recordKeys: "aaba",
 			want:       "delete|2|20|20",
 		},
 		"the tombstone after a delete spares another row with its record key": {
 			events: []event{
-				first, {bundled.OpUpsert, 5, 2, 20, 20}, {op: bundled.OpDelete, key: 1}, {op: bundled.OpTombstone},
+				first, {descriptor.OpUpsert, 5, 2, 20, 20}, {op: descriptor.OpDelete, key: 1}, {op: descriptor.OpTombstone},
 			},
 			recordKeys: "aaaa",
 			want:       "delete|1|10|10",
 		},
 		"a record key moves to a primary key that exists": {
-			events:     []event{first, {bundled.OpReplace, 5, 2, 20, 20}, {bundled.OpReplace, 7, 2, 20, 20}},
+			events:     []event{first, {descriptor.OpReplace, 5, 2, 20, 20}, {descriptor.OpReplace, 7, 2, 20, 20}},
 			recordKeys: "aba",
 			want:       "delete|1|10|10",
 		},

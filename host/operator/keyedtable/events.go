@@ -13,7 +13,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/loss"
 	"github.com/nervix-go/nervix/host/operator/stateful"
 	"github.com/nervix-go/nervix/host/storage/keyed/rowcodec"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // The partitions of a topic are read in any order. That matters once a key has moved to another
@@ -68,22 +68,22 @@ func (m *machine) applyEvent(s *stateful.Step, st *stream, c *change) bool {
 	m.checkDecimals(s, info.Decimals)
 	ev := event{change: c, version: versionOf(c.number, info), kind: info.Kind}
 	switch c.op {
-	case bundled.OpUpsert, bundled.OpReplace:
+	case descriptor.OpUpsert, descriptor.OpReplace:
 		m.upsertEvent(s, st, &ev)
-	case bundled.OpDelete, bundled.OpRekey:
+	case descriptor.OpDelete, descriptor.OpRekey:
 		m.deleteEvent(s, &ev)
-	case bundled.OpTombstone:
+	case descriptor.OpTombstone:
 		// Debezium follows a delete with a tombstone, which adds nothing and has no position.
 		if !m.followsDelete(s, st, &ev) {
 			m.removeByRecordKey(s, &ev)
 		}
-	case bundled.OpTruncate:
+	case descriptor.OpTruncate:
 		m.truncate(ev.version)
 	default:
-		m.reject(s, "the field "+bundled.ChangeOp+" is not an operation")
+		m.reject(s, "the field "+descriptor.ChangeOp+" is not an operation")
 	}
-	st.rekeyed = c.op == bundled.OpRekey
-	if c.op == bundled.OpDelete && len(c.recordKey) > 0 {
+	st.rekeyed = c.op == descriptor.OpRekey
+	if c.op == descriptor.OpDelete && len(c.recordKey) > 0 {
 		m.remember(s, lastDelete, streamKey(st.id), &memo{key: c.recordKey, position: appendNumbers(nil, st.nextSequence)})
 	}
 	return true
@@ -165,7 +165,7 @@ func (m *machine) upsertEvent(s *stateful.Step, st *stream, ev *event) {
 	var old versionedRow
 	m.loadRow(s, ev.key, &old)
 	newRecordKey := !bytes.Equal(old.entry.recordKey, ev.recordKey)
-	if len(ev.recordKey) > 0 && (newRecordKey || ev.op == bundled.OpReplace) {
+	if len(ev.recordKey) > 0 && (newRecordKey || ev.op == descriptor.OpReplace) {
 		if newRecordKey && len(old.entry.recordKey) > 0 && ev.kind != 0 && !m.keyConfirmed {
 			m.reportKey(s, "rows with different Kafka keys replace each other")
 		}
@@ -202,7 +202,7 @@ func (m *machine) upsertEvent(s *stateful.Step, st *stream, ev *event) {
 // later record with that key has deleted or displaced the upsert's own row. It keeps own valid.
 func (m *machine) claimRecordKey(s *stateful.Step, ev *event, own *versionedRow) bool {
 	// An update that finds no row with its key and record key has changed the declared key.
-	exclusive := ev.op == bundled.OpReplace || ev.kind == changecodec.OldKeyUnknown
+	exclusive := ev.op == descriptor.OpReplace || ev.kind == changecodec.OldKeyUnknown
 	tombstone := m.recall(s, deletedRecordKey, ev.recordKey)
 	if tombstone != nil && !supersedes(s, ev.version, tombstone.version, unorderedKey) {
 		if exclusive || ev.kind != 0 || len(tombstone.key) == 0 || bytes.Equal(tombstone.key, ev.key) {
@@ -249,7 +249,7 @@ func (m *machine) removeByRecordKey(s *stateful.Step, ev *event) {
 	}
 	key, ok := s.State.Get(m.branch, recordKeys, ev.recordKey)
 	key = bytes.Clone(key)
-	if ok && ev.op != bundled.OpTombstone {
+	if ok && ev.op != descriptor.OpTombstone {
 		m.keepForKeyChange(s, ev, key)
 	}
 	if ok && !m.remove(s, key, ev.version) {

@@ -24,7 +24,7 @@ import (
 	"github.com/nervix-go/nervix/host/operator/versioned"
 	"github.com/nervix-go/nervix/host/sql"
 	"github.com/nervix-go/nervix/internal/soak"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // record is a change in a topic. An upsert without a body omits it, and a key of none is null.
@@ -89,7 +89,7 @@ func (table *topicTable) read(records ...record) {
 	var rows []statefultest.Row
 	for _, r := range records {
 		omitted := ""
-		if r.op == bundled.OpUpsert && r.body == "" {
+		if r.op == descriptor.OpUpsert && r.body == "" {
 			omitted = "body"
 		}
 		if r.kind != 0 {
@@ -138,8 +138,8 @@ func randomTopic(random *rand.Rand, debezium, grows, changesKeys bool) (partitio
 				r.kind, r.position, r.time = kind, n, 1+random.IntN(3)
 			}
 			partitions[r.partition] = append(partitions[r.partition], r)
-			if op == bundled.OpDelete {
-				r.op, r.position = bundled.OpTombstone, 0
+			if op == descriptor.OpDelete {
+				r.op, r.position = descriptor.OpTombstone, 0
 				partitions[r.partition] = append(partitions[r.partition], r)
 			}
 		}
@@ -148,29 +148,29 @@ func randomTopic(random *rand.Rand, debezium, grows, changesKeys bool) (partitio
 		switch choice := random.IntN(40); {
 		case !debezium && choice < 12:
 			delete(rows, name)
-			write(bundled.OpTombstone, key, 0, "")
+			write(descriptor.OpTombstone, key, 0, "")
 		case !debezium:
 			rows[name] = body
-			write([]int{bundled.OpUpsert, bundled.OpReplace}[key%2], key, 0, body)
+			write([]int{descriptor.OpUpsert, descriptor.OpReplace}[key%2], key, 0, body)
 		case choice == 0:
 			clear(rows)
-			write(bundled.OpTruncate, key, changecodec.OtherEvent, "")
+			write(descriptor.OpTruncate, key, changecodec.OtherEvent, "")
 		case rows[name] == "":
 			rows[name] = body
-			write(bundled.OpUpsert, key, changecodec.Creation, body)
+			write(descriptor.OpUpsert, key, changecodec.Creation, body)
 		case choice < 8:
 			rows[name] = body
-			write(bundled.OpUpsert, key, changecodec.OldKeyUnknown, body)
+			write(descriptor.OpUpsert, key, changecodec.OldKeyUnknown, body)
 		case choice < 16:
 			delete(rows, name)
-			write(bundled.OpDelete, key, changecodec.OtherEvent, "")
+			write(descriptor.OpDelete, key, changecodec.OtherEvent, "")
 		case changesKeys && choice < 32 && rows[fmt.Sprint(other)] == "":
 			rows[fmt.Sprint(other)] = rows[name]
 			delete(rows, name)
-			write(bundled.OpDelete, key, changecodec.OtherEvent, "")
-			write(bundled.OpUpsert, other, changecodec.Creation, "")
+			write(descriptor.OpDelete, key, changecodec.OtherEvent, "")
+			write(descriptor.OpUpsert, other, changecodec.Creation, "")
 		default:
-			write(bundled.OpUpsert, key, changecodec.OldKeyUnknown, "")
+			write(descriptor.OpUpsert, key, changecodec.OldKeyUnknown, "")
 		}
 	}
 	return partitions, rows
@@ -212,14 +212,14 @@ func TestRepeatedEvents(t *testing.T) {
 			var partitions [4][]record
 			want := map[string]string{}
 			for n := 1; n < 40; n++ {
-				r := record{op: bundled.OpUpsert, kind: changecodec.OtherEvent, time: 1 + n/4, position: n}
+				r := record{op: descriptor.OpUpsert, kind: changecodec.OtherEvent, time: 1 + n/4, position: n}
 				r.key = random.IntN(keys)
 				switch choice := random.IntN(10); {
 				case choice == 0:
-					r.op = bundled.OpTruncate
+					r.op = descriptor.OpTruncate
 					clear(want)
 				case choice < 3:
-					r.op = bundled.OpDelete
+					r.op = descriptor.OpDelete
 					delete(want, fmt.Sprint(r.key))
 				default:
 					r.body = fmt.Sprint("v", n)
@@ -232,7 +232,7 @@ func TestRepeatedEvents(t *testing.T) {
 				}
 				for _, r := range sent {
 					r.partition = r.key % len(partitions)
-					if r.op == bundled.OpTruncate {
+					if r.op == descriptor.OpTruncate {
 						r.partition = random.IntN(len(partitions))
 					}
 					partitions[r.partition] = append(partitions[r.partition], r)
@@ -254,7 +254,7 @@ func TestRepeatedEvents(t *testing.T) {
 
 func TestEventsWithDoubts(t *testing.T) {
 	const (
-		upsert, truncate          = bundled.OpUpsert, bundled.OpTruncate
+		upsert, truncate          = descriptor.OpUpsert, descriptor.OpTruncate
 		creation, unknown, others = changecodec.Creation, changecodec.OldKeyUnknown, changecodec.OtherEvent
 	)
 	first := record{op: upsert, kind: creation, key: 1, recordKey: "x", body: "a", time: 1}
@@ -284,19 +284,19 @@ func TestEventsWithDoubts(t *testing.T) {
 		"a tombstone after the key has changed its type": {
 			[]record{
 				{op: upsert, kind: others, recordKey: `{"schema":{"type":"int32"},"payload":{"k":0}}`, body: "a"},
-				{op: bundled.OpTombstone, recordKey: `{"schema":{"type":"int64"},"payload":{"k":0}}`},
+				{op: descriptor.OpTombstone, recordKey: `{"schema":{"type":"int64"},"payload":{"k":0}}`},
 			}, "", "",
 		},
 		"a tombstone for a row from before an upgrade": {
 			[]record{
 				{op: upsert, partition: -1, recordKey: `{"schema":{},"payload":{"k":0}}`, body: "a"},
-				{op: bundled.OpTombstone, recordKey: `{"schema":{},"payload":{"k":0}}`},
+				{op: descriptor.OpTombstone, recordKey: `{"schema":{},"payload":{"k":0}}`},
 			}, "", "",
 		},
 		"a value that is read after its key has changed": {
 			[]record{
 				{op: upsert, kind: creation, key: 1, body: "a", position: 1},
-				{op: bundled.OpDelete, kind: others, key: 1, partition: 2, position: 3},
+				{op: descriptor.OpDelete, kind: others, key: 1, partition: 2, position: 3},
 				{op: upsert, kind: creation, key: 2, partition: 2, position: 3},
 				{op: upsert, kind: others, key: 1, body: "b", partition: 1, position: 2},
 			}, "2:a", "may be outdated",
@@ -305,10 +305,10 @@ func TestEventsWithDoubts(t *testing.T) {
 			[]record{first, {op: upsert, kind: unknown, key: 2, recordKey: "x"}}, "2:a", "PRIMARY KEY (k)",
 		},
 		"a delete without the declared key": {
-			[]record{first, {op: bundled.OpDelete, kind: unknown, key: none, recordKey: "x"}}, "", "PRIMARY KEY (k)",
+			[]record{first, {op: descriptor.OpDelete, kind: unknown, key: none, recordKey: "x"}}, "", "PRIMARY KEY (k)",
 		},
 		"a delete with a placeholder for it": {
-			[]record{first, {op: bundled.OpDelete, kind: unknown, recordKey: "x"}}, "", "PRIMARY KEY (k)",
+			[]record{first, {op: descriptor.OpDelete, kind: unknown, recordKey: "x"}}, "", "PRIMARY KEY (k)",
 		},
 		"a declared key that is not unique": {
 			[]record{first, {op: upsert, kind: creation, key: 1, recordKey: "y", body: "b"}}, "1:b", "replace each other",
@@ -331,7 +331,7 @@ func TestOtherKeyColumnsAreReportedOnce(t *testing.T) {
 	table := newTopicTable(t, "")
 	for key := range 3 {
 		recordKey := fmt.Sprintf(`{"id":%d}`, key)
-		table.read(record{op: bundled.OpUpsert, kind: changecodec.Creation, key: key, recordKey: recordKey, body: "a"})
+		table.read(record{op: descriptor.OpUpsert, kind: changecodec.Creation, key: key, recordKey: recordKey, body: "a"})
 		if key == 1 {
 			table.Restart(1)
 		}
@@ -344,9 +344,9 @@ func TestOtherKeyColumnsAreReportedOnce(t *testing.T) {
 func TestDeletesAreForgottenWithoutABacklog(t *testing.T) {
 	for wait, want := range map[time.Duration]int{time.Minute: 0, 2 * time.Hour: 1} {
 		table := newTopicTable(t, "")
-		table.read(record{op: bundled.OpTombstone, time: 9})
+		table.read(record{op: descriptor.OpTombstone, time: 9})
 		table.idle(wait)
-		table.read(record{op: bundled.OpUpsert, partition: 1, body: "older"})
+		table.read(record{op: descriptor.OpUpsert, partition: 1, body: "older"})
 		if len(table.rows) != want {
 			t.Errorf("after %v the table has %v", wait, table.rows)
 		}
@@ -356,9 +356,9 @@ func TestDeletesAreForgottenWithoutABacklog(t *testing.T) {
 func TestDeletesAreKeptDuringABacklog(t *testing.T) {
 	table := newTopicTable(t, "")
 	table.Upstream.Backlog.Store(true)
-	table.read(record{op: bundled.OpTombstone, time: 9})
+	table.read(record{op: descriptor.OpTombstone, time: 9})
 	table.idle(2 * time.Hour)
-	table.read(record{op: bundled.OpUpsert, partition: 1, body: "older"})
+	table.read(record{op: descriptor.OpUpsert, partition: 1, body: "older"})
 	if len(table.rows) != 0 {
 		t.Errorf("the table has %v", table.rows)
 	}
@@ -368,7 +368,7 @@ func TestAmbiguousDecimalsMarkATableUnlessTextCameFirst(t *testing.T) {
 	for evidence, want := range map[string]int{"a a t": 1, "t a": 0} {
 		table := newTopicTable(t, "")
 		for decimals := range strings.FieldsSeq(evidence) {
-			table.read(record{op: bundled.OpUpsert, kind: changecodec.OtherEvent, key: 1, body: "x", decimals: decimals})
+			table.read(record{op: descriptor.OpUpsert, kind: changecodec.OtherEvent, key: 1, body: "x", decimals: decimals})
 		}
 		if len(table.losses) != want {
 			t.Errorf("%s: got %q", evidence, table.losses)

@@ -27,7 +27,7 @@ import (
 	"github.com/nervix-go/nervix/host/operator/versioned"
 	"github.com/nervix-go/nervix/host/storage/keyed"
 	"github.com/nervix-go/nervix/host/storage/keyed/rowcodec"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // Spec returns the description of a table for the driver. plan.Changes must be set.
@@ -192,8 +192,8 @@ func (m *machine) Rows(s *stateful.Step, in *stateful.Input) {
 		c.op, c.number, c.omitted, c.recordKey = uint64(ops.Value(row)), 0, c.omitted[:0], c.recordKey[:0]
 		c.key = stateful.ShortenKey(m.keyFields.AppendShortKey(c.key[:0], row), 0)
 		c.row = m.allFields.AppendRow(c.row[:0], row)
-		if c.op == bundled.OpReplace && in.Origins[row].Index > 0 {
-			c.op = bundled.OpUpsert // the rows of one record do not replace each other
+		if c.op == descriptor.OpReplace && in.Origins[row].Index > 0 {
+			c.op = descriptor.OpUpsert // the rows of one record do not replace each other
 		}
 		if numbers.IsValid(row) {
 			c.number = uint64(numbers.Value(row))
@@ -210,7 +210,7 @@ func (m *machine) Rows(s *stateful.Step, in *stateful.Input) {
 			c.foreign, _ = strconv.ParseUint(sourceKeys.Value(row), 10, 64)
 		} else if sourceKeys.IsValid(row) {
 			m.setRecordKey(s, c, sourceKeys.Value(row))
-			if checksKey && c.number != 0 && c.op == bundled.OpUpsert {
+			if checksKey && c.number != 0 && c.op == descriptor.OpUpsert {
 				checksKey = false
 				m.compareKeyColumns(s, sourceKeys.Value(row))
 			}

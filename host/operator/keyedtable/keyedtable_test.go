@@ -20,7 +20,7 @@ import (
 	"github.com/nervix-go/nervix/host/operator/stateful/statefultest"
 	"github.com/nervix-go/nervix/host/sql"
 	"github.com/nervix-go/nervix/internal/soak"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 const definition = `CREATE TABLE t (k BIGINT PRIMARY KEY, small BIGINT NOT NULL, large BIGINT) FROM FILE 'in' DECODE JSON;`
@@ -55,20 +55,20 @@ func (d *database) change() {
 	n, key, other := d.changes, d.IntN(keys), d.IntN(keys)
 	old, exists := d.rows[key]
 	_, taken := d.rows[other]
-	next := event{bundled.OpUpsert, 2*n + 1, key, n, n}
+	next := event{descriptor.OpUpsert, 2*n + 1, key, n, n}
 	switch choice := d.IntN(40); {
 	case choice == 0:
 		clear(d.rows)
-		next.op = bundled.OpTruncate
+		next.op = descriptor.OpTruncate
 	case !exists || choice < 8:
 		d.rows[key] = next
 	case choice < 16:
 		delete(d.rows, key)
-		next.op = bundled.OpDelete
+		next.op = descriptor.OpDelete
 	default:
 		if !taken && choice < 30 {
 			delete(d.rows, key)
-			d.log = append(d.log, event{op: bundled.OpRekey, number: 2 * n, key: key})
+			d.log = append(d.log, event{op: descriptor.OpRekey, number: 2 * n, key: key})
 			next.key = other
 		}
 		d.rows[next.key] = event{key: next.key, small: n, large: old.large}
@@ -103,7 +103,7 @@ type simulation struct {
 }
 
 func (s *simulation) send(e event) {
-	if s.IntN(8) == 0 && e.op != bundled.OpResume { // a row of another table
+	if s.IntN(8) == 0 && e.op != descriptor.OpResume { // a row of another table
 		s.sent = append(s.sent, delivery{logged: s.sent[len(s.sent)-1].logged, settled: true})
 	}
 	s.sent = append(s.sent, delivery{event: e, logged: s.logged})
@@ -117,17 +117,17 @@ func (s *simulation) stream() {
 }
 
 func (s *simulation) snapshot() {
-	s.send(event{op: bundled.OpBeginSnapshot})
+	s.send(event{op: descriptor.OpBeginSnapshot})
 	for _, key := range slices.Sorted(maps.Keys(s.rows)) {
-		s.send(event{bundled.OpRead, 0, key, s.rows[key].small, s.rows[key].large})
+		s.send(event{descriptor.OpRead, 0, key, s.rows[key].small, s.rows[key].large})
 	}
-	s.send(event{op: bundled.OpEndSnapshot})
+	s.send(event{op: descriptor.OpEndSnapshot})
 	s.snapshotEnd = len(s.sent) - 1
 }
 
 func (s *simulation) reconnect() {
 	s.session, s.logged = len(s.sent), s.sent[s.acknowledged].logged
-	s.send(event{op: bundled.OpResume, number: s.acknowledged})
+	s.send(event{op: descriptor.OpResume, number: s.acknowledged})
 	s.stream()
 	if s.acknowledged < s.snapshotEnd {
 		s.snapshot()

@@ -9,7 +9,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/loss"
 	"github.com/nervix-go/nervix/host/operator/stateful"
 	"github.com/nervix-go/nervix/host/storage/keyed/rowcodec"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // A table whose source has no key numbers its equal rows. The key of a row is its hash and its number.
@@ -17,8 +17,10 @@ import (
 // The rows of a hash that are not stale have the numbers 1 to n, without a gap. So n needs no state of
 // its own, and a repeated snapshot gives unchanged rows their old keys.
 
-// hasRowHash reports whether a change identifies its row by bundled.RowHash.
-func (c *change) hasRowHash() bool { return len(c.omitted) > 0 && c.omitted[0] == bundled.RowHash[0] }
+// hasRowHash reports whether a change identifies its row by descriptor.RowHash.
+func (c *change) hasRowHash() bool {
+	return len(c.omitted) > 0 && c.omitted[0] == descriptor.RowHash[0]
+}
 
 // numberedKey is the working memory of setNumberedKey.
 type numberedKey struct {
@@ -36,7 +38,7 @@ func (m *machine) setNumberedKey(c *change, number int) {
 		k.isKey = make([]bool, len(m.encodings))
 		k.isKey[column] = true
 	}
-	k.text = append(k.text[:0], c.omitted[len(bundled.RowHash):]...)
+	k.text = append(k.text[:0], c.omitted[len(descriptor.RowHash):]...)
 	k.text = strconv.AppendInt(append(k.text, '.'), int64(number), 10)
 
 	// A row starts with a bit for each null.
@@ -73,7 +75,7 @@ func (m *machine) addEqualRow(s *stateful.Step, c *change) {
 }
 
 func (m *machine) removeEqualRow(s *stateful.Step, c *change) {
-	if len(c.omitted) == len(bundled.RowHash) {
+	if len(c.omitted) == len(descriptor.RowHash) {
 		return
 	}
 	last := m.countEqualRows(s, c)

@@ -17,7 +17,7 @@ import (
 	"github.com/nervix-go/nervix/host/operator/stateful"
 	"github.com/nervix-go/nervix/host/operator/stateful/statefultest"
 	"github.com/nervix-go/nervix/host/sql"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // deleteCounter notes how many rows each step has deleted.
@@ -63,8 +63,8 @@ func TestDeletesOfLargeRowsTakeSeveralSteps(t *testing.T) {
 		h.Feed(0, rows...)
 		h.Settle()
 	}
-	change(bundled.OpUpsert, strings.Repeat("x", 1<<20))
-	change(bundled.OpDelete, nodetest.Null)
+	change(descriptor.OpUpsert, strings.Repeat("x", 1<<20))
+	change(descriptor.OpDelete, nodetest.Null)
 	var total int64
 	for _, rows := range deleted {
 		total += rows

@@ -11,7 +11,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/loss"
 	"github.com/nervix-go/nervix/host/operator/stateful"
 	"github.com/nervix-go/nervix/host/storage/keyed/rowcodec"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // Debezium omits large values that an update has not changed. They are in an earlier change of the key or,
@@ -173,7 +173,7 @@ func keyChangeID(v version) []byte {
 // keepForKeyChange keeps the row that an event is about to delete, because it may continue under another
 // key. If that key was read first, its row is completed.
 func (m *machine) keepForKeyChange(s *stateful.Step, ev *event, key []byte) {
-	unpaired := m.plan.Changes.Partitioned && ev.version.position == "" && ev.op == bundled.OpDelete
+	unpaired := m.plan.Changes.Partitioned && ev.version.position == "" && ev.op == descriptor.OpDelete
 	if ev.kind == 0 || unpaired || !m.hasLargeValues {
 		return
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/nervix-go/nervix/host/flow/origin"
 	"github.com/nervix-go/nervix/host/operator/stateful"
 	"github.com/nervix-go/nervix/host/storage/keyed"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // A change is applied at once if it directly follows the last one of its stream. After a gap it is stored
@@ -96,7 +96,7 @@ func (m *machine) storeStreams(s *stateful.Step) {
 
 // receive applies a change or holds it.
 func (m *machine) receive(s *stateful.Step, st *stream, o origin.Origin, c *change) {
-	if c.op == bundled.OpResume {
+	if c.op == descriptor.OpResume {
 		// This cannot wait for its turn: acknowledging it lets the floor pass the cancelled rows.
 		st.cancelled = append(st.cancelled, sequenceRange{c.number, o.Sequence})
 	}
@@ -124,7 +124,7 @@ func (m *machine) advance(s *stateful.Step, st *stream, o origin.Origin, c *chan
 	}
 	cancels := func(r sequenceRange) bool { return r.after < o.Sequence && o.Sequence < r.before }
 	repeated := c.number != 0 && c.number <= st.number
-	if c.op != bundled.OpResume && !repeated && !slices.ContainsFunc(st.cancelled, cancels) {
+	if c.op != descriptor.OpResume && !repeated && !slices.ContainsFunc(st.cancelled, cancels) {
 		m.apply(s, st, c)
 	}
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/nervix-go/nervix/host/operator/stateful"
 	"github.com/nervix-go/nervix/host/operator/versioned"
 	"github.com/nervix-go/nervix/host/storage/keyed"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 var opInsert, opUpdate, opDelete = encodeOp(model.OpInsert), encodeOp(model.OpUpdate), encodeOp(model.OpDelete)
@@ -87,7 +87,7 @@ func (m *machine) announce(s *stateful.Step, e *entry, c *change) {
 		}
 	case m.table.Unread():
 		first = inserted
-	case inserted && c.op == bundled.OpRead && m.table.SendImmediately(): // a snapshot keeps the sink busy
+	case inserted && c.op == descriptor.OpRead && m.table.SendImmediately(): // a snapshot keeps the sink busy
 		if c.inputRow > 0 && len(c.omitted) == 0 && !e.resend {
 			m.snapshotRows = append(m.snapshotRows, c.inputRow-1)
 		} else {

@@ -18,7 +18,7 @@ import (
 	"github.com/nervix-go/nervix/host/operator/stateful"
 	"github.com/nervix-go/nervix/host/operator/stateful/statefultest"
 	"github.com/nervix-go/nervix/host/sql"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // lossDetector notes whether a machine has reported a loss or rejected a change.
@@ -46,12 +46,12 @@ func TestChangeOfExpiredRow(t *testing.T) {
 		sent          int
 		lost          bool
 	}{
-		{"a snapshot skips an expired row", "JSON", bundled.OpRead, expired, nodetest.Null, 0, false},
-		{"a snapshot keeps a recent row", "JSON", bundled.OpRead, recent, nodetest.Null, 1, false},
-		{"an expired row needs no omitted value", "JSON", bundled.OpUpsert, expired, "body", 0, false},
-		{"a recent row needs it", "JSON", bundled.OpUpsert, recent, "body", 0, true},
-		{"an expired event needs no omitted value", "DEBEZIUM", bundled.OpUpsert, expired, debeziumOmits, 0, false},
-		{"a recent event needs it", "DEBEZIUM", bundled.OpUpsert, recent, debeziumOmits, 1, true},
+		{"a snapshot skips an expired row", "JSON", descriptor.OpRead, expired, nodetest.Null, 0, false},
+		{"a snapshot keeps a recent row", "JSON", descriptor.OpRead, recent, nodetest.Null, 1, false},
+		{"an expired row needs no omitted value", "JSON", descriptor.OpUpsert, expired, "body", 0, false},
+		{"a recent row needs it", "JSON", descriptor.OpUpsert, recent, "body", 0, true},
+		{"an expired event needs no omitted value", "DEBEZIUM", descriptor.OpUpsert, expired, debeziumOmits, 0, false},
+		{"a recent event needs it", "DEBEZIUM", descriptor.OpUpsert, recent, debeziumOmits, 1, true},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			w := nodetest.New(t, "CREATE SCHEMA unused (n I64);", 1)

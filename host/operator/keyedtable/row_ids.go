@@ -6,18 +6,18 @@ import (
 	"bytes"
 
 	"github.com/nervix-go/nervix/host/operator/stateful"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
-// hasRowIDs reports whether a change identifies its row by bundled.RowIDs instead of the table's key.
-func (c *change) hasRowIDs() bool { return len(c.omitted) > 0 && c.omitted[0] == bundled.RowIDs[0] }
+// hasRowIDs reports whether a change identifies its row by descriptor.RowIDs instead of the table's key.
+func (c *change) hasRowIDs() bool { return len(c.omitted) > 0 && c.omitted[0] == descriptor.RowIDs[0] }
 
-// applyByRowID applies a change with bundled.RowIDs. A row's id is stored as its record key.
+// applyByRowID applies a change with descriptor.RowIDs. A row's id is stored as its record key.
 func (m *machine) applyByRowID(s *stateful.Step, c *change) {
 	whole := *c
-	oldID, rest, _ := bytes.Cut(c.omitted[len(bundled.RowIDs):], []byte{','})
+	oldID, rest, _ := bytes.Cut(c.omitted[len(descriptor.RowIDs):], []byte{','})
 	whole.recordKey, whole.omitted, _ = bytes.Cut(rest, []byte{','})
-	if c.op == bundled.OpDelete || c.op == bundled.OpRekey {
+	if c.op == descriptor.OpDelete || c.op == descriptor.OpRekey {
 		m.deleteByRecordKey(s, oldID, nil)
 		return
 	}

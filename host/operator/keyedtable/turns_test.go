@@ -16,7 +16,7 @@ import (
 	"github.com/nervix-go/nervix/host/operator/stateful/statefultest"
 	"github.com/nervix-go/nervix/host/sql"
 	"github.com/nervix-go/nervix/internal/soak"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // Files with gaps between their lines arrive one after another. Their floors rise in any order.
@@ -52,7 +52,7 @@ func TestLaterFileWins(t *testing.T) {
 				var rows []statefultest.Row
 				for range 1 + s.IntN(20) {
 					lines[file] += 1 + s.IntN(2)
-					e := event{op: bundled.OpUpsert, key: s.IntN(keys), small: file, large: lines[file]}
+					e := event{op: descriptor.OpUpsert, key: s.IntN(keys), small: file, large: lines[file]}
 					s.rows[e.key] = e
 					rows = append(rows, e.row(&files[file], lines[file]))
 				}

@@ -22,7 +22,7 @@ type version struct {
 // Positions start again when a database is replaced, as by a major upgrade.
 const maxClockSkew = 60_000
 
-// versionOf returns the version of a change with the given bundled.ChangeNumber.
+// versionOf returns the version of a change with the given descriptor.ChangeNumber.
 func versionOf(number uint64, info changecodec.EventInfo) version {
 	return version{
 		partition:  number & (1<<changecodec.PartitionBits - 1),

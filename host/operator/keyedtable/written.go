@@ -4,7 +4,7 @@ package keyedtable
 
 import (
 	"github.com/nervix-go/nervix/host/operator/stateful"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // applyWritten applies a change from the write log, whose record key is tag.
@@ -20,9 +20,9 @@ func (m *machine) applyWritten(s *stateful.Step, c *change, tag string) {
 		m.truncate(truncation)
 	}
 	switch c.op {
-	case bundled.OpUpsert:
+	case descriptor.OpUpsert:
 		m.write(s, m.entry(s, c.key), c)
-	case bundled.OpDelete:
+	case descriptor.OpDelete:
 		m.write(s, m.entry(s, c.key), &change{key: c.key})
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/operator/ingestor"
 	"github.com/nervix-go/nervix/host/operator/runtime"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // prefixBytes is the length of a schema registry's prefix: a zero byte and the schema's id.
@@ -23,7 +23,7 @@ func unwrap(
 ) (_ *runtime.Failure, needs string) {
 	former := c.Prefix
 	c.Prefix = nil
-	if _, removesPrefix := plan.Source.Metadata.Index(bundled.ValuePrefix); !removesPrefix {
+	if _, removesPrefix := plan.Source.Metadata.Index(descriptor.ValuePrefix); !removesPrefix {
 		return nil, ""
 	}
 	format, prefixed := plan.Codec.Payloads.Name, len(payload) >= prefixBytes && payload[0] == 0

@@ -34,7 +34,7 @@ import (
 	"github.com/nervix-go/nervix/host/sql"
 	"github.com/nervix-go/nervix/host/storage/keyed"
 	"github.com/nervix-go/nervix/internal/soak"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 	"github.com/nervix-go/nervix/test/kit/require"
 )
 
@@ -367,11 +367,11 @@ func (s *passSimulation) row(pair [2]int, weight int) statefultest.Row {
 	r := row(pair[0], pair[1], weight)
 	switch {
 	case s.plan.Changes != nil:
-		op := bundled.OpUpsert
+		op := descriptor.OpUpsert
 		if weight < 0 {
-			op = bundled.OpDelete
+			op = descriptor.OpDelete
 		} else if s.view.Published == 0 {
-			op = bundled.OpRead
+			op = descriptor.OpRead
 		}
 		r.Values = fmt.Sprintf("%d|%d|%d|%[4]s|%[4]s|%[4]s", pair[0], pair[1], op, nodetest.Null)
 	case !s.plan.Rows.Weighted():

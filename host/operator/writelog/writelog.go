@@ -33,7 +33,7 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/operator/stateful"
 	"github.com/nervix-go/nervix/host/storage/keyed"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // records is the only table of the machine. It maps a model.LoggedTable.ID to a tableRecord,
@@ -290,7 +290,7 @@ func (m *machine) beginWrite(s *stateful.Step, t *table, truncates bool) (trunca
 		t.Truncated = t.Written
 		t.LastID++
 		truncation = t.LastID
-		t.out.Add(s, m.branch, now, 1, nil, t.control(bundled.OpTruncate, truncation))
+		t.out.Add(s, m.branch, now, 1, nil, t.control(descriptor.OpTruncate, truncation))
 	}
 	return truncation
 }
@@ -299,7 +299,7 @@ func (m *machine) beginWrite(s *stateful.Step, t *table, truncates bool) (trunca
 // must follow beginWrite.
 func (m *machine) emit(s *stateful.Step, t *table, changes []byte, truncation uint64, remember func(key []byte)) {
 	now := s.Now.NS()
-	upsert, deletion := t.control(bundled.OpUpsert, truncation), t.control(bundled.OpDelete, truncation)
+	upsert, deletion := t.control(descriptor.OpUpsert, truncation), t.control(descriptor.OpDelete, truncation)
 	var numbered []byte
 	for _, c := range Changes(changes) {
 		switch c.Op {

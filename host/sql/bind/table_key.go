@@ -9,13 +9,13 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/sql/plan"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // reservedFields cannot be columns of a table with a key.
 var reservedFields = []ident.Name{
 	ast.OpField, ast.WeightField, ast.ReadersField,
-	bundled.ChangeOp, bundled.ChangeTable, bundled.ChangeNumber, bundled.ChangeOmitted, bundled.ChangeRecordKey,
+	descriptor.ChangeOp, descriptor.ChangeTable, descriptor.ChangeNumber, descriptor.ChangeOmitted, descriptor.ChangeRecordKey,
 }
 
 // checkKeyedClauses rejects the clauses that a table with a key cannot have.
@@ -30,7 +30,7 @@ func (b *Binder) checkKeyedClauses(t *ast.CreateTable) {
 	case t.Source.Mode != "" && !ast.Windowed(t.Source.Mode):
 		b.FailAt(t.Source.Span, fault.SQLUnsupported,
 			"NO_ACK is not supported on a table with a key, which must not lose a change", "remove MODE")
-	case t.Captured() && t.Source.Options.Find(bundled.TableOption) == nil:
+	case t.Captured() && t.Source.Options.Find(descriptor.TableOption) == nil:
 		b.FailAt(t.Source.Span, fault.SQLName, "the table does not name its source table",
 			"end the source with SNAPSHOT TABLE 'schema.table'")
 	}

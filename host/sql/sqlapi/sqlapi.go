@@ -12,7 +12,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // Compiler holds the functions of package sql with the same names. sql.Compiler returns it.
@@ -168,7 +168,7 @@ type Scan struct {
 }
 
 // DecodesChanges reports whether the codec of a table with a key must be extended to yield deletes, in the
-// fields bundled.ChangeOp and bundled.ChangeOmitted.
+// fields descriptor.ChangeOp and descriptor.ChangeOmitted.
 func DecodesChanges(t *ast.CreateTable) bool {
-	return t.Source.Form.HasSourceOption(bundled.UpsertsOption) || t.Decode.Format == ast.InlineDebezium
+	return t.Source.Form.HasSourceOption(descriptor.UpsertsOption) || t.Decode.Format == ast.InlineDebezium
 }

@@ -12,18 +12,18 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/sql/plan"
 	"github.com/nervix-go/nervix/host/sql/sqlapi"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
+	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // Capture generates the ingestor that the tables of one replication slot share, and its schema. Both are
 // named after the first table. The definition of each table must have its ast.Compiled.
 //
 // The schema has the columns of a single table. With several, it has only the fields of a change, and each route
-// reads the columns that the option bundled.TablesOption lists for its table; see model.TableCodec.
+// reads the columns that the option descriptor.TablesOption lists for its table; see model.TableCodec.
 func Capture(ctx *plan.Context, env sqlapi.Environment, tables []*plan.Table) []ast.Definition {
 	g := newGenerator(ctx, env, tables[0].Definition.DefName())
-	decoded := append(slices.Clone(changeFields), plan.Field{Name: bundled.ChangeTable, Type: plan.TypeOf(types.I64)})
-	var captured []bundled.CapturedTable
+	decoded := append(slices.Clone(changeFields), plan.Field{Name: descriptor.ChangeTable, Type: plan.TypeOf(types.I64)})
+	var captured []descriptor.CapturedTable
 	var routes []ast.Route
 	for i, t := range tables {
 		name := t.Definition.DefName()
@@ -35,20 +35,20 @@ func Capture(ctx *plan.Context, env sqlapi.Environment, tables []*plan.Table) []
 		captured = append(captured, capturedTable(t))
 
 		// The tables are numbered from 1, and a change with the number 0 is for all of them.
-		isOwn := g.compareInput(bundled.ChangeTable, ast.OpEq, i+1)
+		isOwn := g.compareInput(descriptor.ChangeTable, ast.OpEq, i+1)
 		set := g.changeAssignments(t, and(isOwn, g.writesRow()))
 		for _, f := range changeFields {
 			set = append(set, copyInput(f.Name))
 		}
 		to := route(name+ast.ChangesSuffix, set)
-		to.Construct.Where = &ast.Binary{Op: ast.OpOr, X: isOwn, Y: g.compareInput(bundled.ChangeTable, ast.OpEq, 0)}
+		to.Construct.Where = &ast.Binary{Op: ast.OpOr, X: isOwn, Y: g.compareInput(descriptor.ChangeTable, ast.OpEq, 0)}
 		routes = append(routes, to)
 	}
 
 	text, _ := json.Marshal(captured) // none of its types can fail
-	source := withOption(tables[0].Definition.Source, bundled.TablesOption, string(text))
+	source := withOption(tables[0].Definition.Source, descriptor.TablesOption, string(text))
 	source.Options.Entries = slices.DeleteFunc(source.Options.Entries, func(e ast.MapEntry) bool {
-		return e.Key.Value == bundled.TableOption || e.Key.Value == bundled.SnapshotOption
+		return e.Key.Value == descriptor.TableOption || e.Key.Value == descriptor.SnapshotOption
 	})
 	decode := ast.Coding{Format: ast.InlineJSON, Schema: ast.Ident{Name: g.name + sourceSuffix}}
 	g.schema(decode.Schema.Name, decoded, false)
@@ -57,12 +57,12 @@ func Capture(ctx *plan.Context, env sqlapi.Environment, tables []*plan.Table) []
 }
 
 // capturedTable describes a table to the connector.
-func capturedTable(t *plan.Table) bundled.CapturedTable {
+func capturedTable(t *plan.Table) descriptor.CapturedTable {
 	def := t.Definition
 	options := def.Source.Options.Texts()
-	captured := bundled.CapturedTable{
-		ID: fmt.Sprint(def.StoredAs(), "#", def.Compiled.Serial), Source: options[bundled.TableOption],
-		Snapshot: options[bundled.SnapshotOption] == "true", Mirrored: def.MemberOf != "", Keyless: def.MirrorsKeyless(),
+	captured := descriptor.CapturedTable{
+		ID: fmt.Sprint(def.StoredAs(), "#", def.Compiled.Serial), Source: options[descriptor.TableOption],
+		Snapshot: options[descriptor.SnapshotOption] == "true", Mirrored: def.MemberOf != "", Keyless: def.MirrorsKeyless(),
 	}
 	for i, column := range def.Columns {
 		if column.Computed != nil {
@@ -71,7 +71,7 @@ func capturedTable(t *plan.Table) bundled.CapturedTable {
 		}
 		isKey := slices.Contains(t.Key, i)
 		mirrored := def.MirroredColumn(i)
-		captured.Columns = append(captured.Columns, bundled.CapturedColumn{
+		captured.Columns = append(captured.Columns, descriptor.CapturedColumn{
 			Name: cmp.Or(mirrored.CopyOf, column.Name.Text), Field: string(t.Fields[i].Name),
 			Member: string(t.Decoded[len(captured.Columns)].Name),
 			Form:   valueForm(column.Type), List: column.Type.IsList(), Scale: scaleOf(column.Type),
@@ -92,18 +92,18 @@ func scaleOf(t types.Type) *int {
 	return new(int(t.Scale))
 }
 
-func valueForm(t types.Type) bundled.ValueForm {
+func valueForm(t types.Type) descriptor.ValueForm {
 	for t.IsList() {
 		t = t.Item()
 	}
 	if t.Scalar.Numeric() || t.Scalar == types.Decimal {
-		return bundled.FormNumber
+		return descriptor.FormNumber
 	}
-	return cmp.Or(scalarForms[t.Scalar], bundled.FormNested)
+	return cmp.Or(scalarForms[t.Scalar], descriptor.FormNested)
 }
 
-var scalarForms = map[types.Scalar]bundled.ValueForm{
-	types.String: bundled.FormText, types.Bool: bundled.FormBool,
-	types.Bytes: bundled.FormBytes, types.Datetime: bundled.FormTime, types.Date: bundled.FormTime,
-	types.Time: bundled.FormText, types.Interval: bundled.FormText,
+var scalarForms = map[types.Scalar]descriptor.ValueForm{
+	types.String: descriptor.FormText, types.Bool: descriptor.FormBool,
+	types.Bytes: descriptor.FormBytes, types.Datetime: descriptor.FormTime, types.Date: descriptor.FormTime,
+	types.Time: descriptor.FormText, types.Interval: descriptor.FormText,
 }

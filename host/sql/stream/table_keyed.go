@@ -11,14 +11,13 @@ import (
 	"github.com/nervix-go/nervix/host/sql/plan"
 	"github.com/nervix-go/nervix/host/sql/sqlapi"
 	"github.com/nervix-go/nervix/plugins/descriptor"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
 
 // changeFields describe a change of a table with a key, beside its columns.
 var changeFields = []plan.Field{
-	{Name: bundled.ChangeOp, Type: plan.TypeOf(types.I64)},
-	{Name: bundled.ChangeNumber, Type: plan.TypeOf(types.I64).OrNull()},
-	{Name: bundled.ChangeOmitted, Type: plan.TypeOf(types.String).OrNull()},
+	{Name: descriptor.ChangeOp, Type: plan.TypeOf(types.I64)},
+	{Name: descriptor.ChangeNumber, Type: plan.TypeOf(types.I64).OrNull()},
+	{Name: descriptor.ChangeOmitted, Type: plan.TypeOf(types.String).OrNull()},
 }
 
 // keyedTable generates a relay of changes, and a result table that applies them. That writes one relay for
@@ -29,7 +28,7 @@ func (g *generator) keyedTable(t *plan.Table) {
 	for i := range fields {
 		fields[i].Type.Optional = true
 	}
-	recordKey := plan.Field{Name: bundled.ChangeRecordKey, Type: plan.TypeOf(types.String).OrNull()}
+	recordKey := plan.Field{Name: descriptor.ChangeRecordKey, Type: plan.TypeOf(types.String).OrNull()}
 	g.schema(changes.relay, slices.Concat(fields, changeFields, []plan.Field{recordKey}), false)
 	g.relay(changes.relay, changes.relay, "")
 
@@ -53,24 +52,24 @@ func (g *generator) keyedTable(t *plan.Table) {
 // ingestChanges generates the ingestor of a table with a key that has DECODE.
 func (g *generator) ingestChanges(t *plan.Table) {
 	var set []ast.Assignment
-	op := g.constant(plan.Integer(bundled.OpUpsert))
+	op := g.constant(plan.Integer(descriptor.OpUpsert))
 	if sqlapi.DecodesChanges(t.Definition) {
-		set = append(g.changeAssignments(t, g.writesRow()), copyInput(bundled.ChangeOmitted))
-		op = path(ast.ScopeInput, bundled.ChangeOp)
+		set = append(g.changeAssignments(t, g.writesRow()), copyInput(descriptor.ChangeOmitted))
+		op = path(ast.ScopeInput, descriptor.ChangeOp)
 	} else {
 		set = g.changeAssignments(t, nil)
 	}
 	source := t.Definition.Source
-	upserts := source.Form.HasSourceOption(bundled.UpsertsOption)
+	upserts := source.Form.HasSourceOption(descriptor.UpsertsOption)
 	if upserts && t.Definition.Decode.Format != ast.InlineDebezium {
 		// Without compaction, the record key may only choose the partition, and many rows may share it.
-		compacted := call("contains", path(ast.ScopeMetadata, bundled.CleanupPolicy), g.constant(plan.String("compact")))
-		op = choose(and(g.writesRow(), compacted), g.constant(plan.Integer(bundled.OpReplace)), op)
+		compacted := call("contains", path(ast.ScopeMetadata, descriptor.CleanupPolicy), g.constant(plan.String("compact")))
+		op = choose(and(g.writesRow(), compacted), g.constant(plan.Integer(descriptor.OpReplace)), op)
 	}
-	set = append(set, assign(bundled.ChangeOp, op))
+	set = append(set, assign(descriptor.ChangeOp, op))
 	if upserts {
-		set = append(set, assign(bundled.ChangeRecordKey, path(ast.ScopeMetadata, "key")))
-		source = withOption(source, bundled.UpsertsOption, "true")
+		set = append(set, assign(descriptor.ChangeRecordKey, path(ast.ScopeMetadata, "key")))
+		source = withOption(source, descriptor.UpsertsOption, "true")
 	}
 	def := g.tableIngestor(g.name, t, route(g.name+ast.ChangesSuffix, set))
 	def.Source = source
@@ -97,7 +96,7 @@ func (g *generator) changeAssignments(t *plan.Table, hasRow ast.Expr) (set []ast
 
 // writesRow returns the condition that a decoded change has a whole row.
 func (g *generator) writesRow() ast.Expr {
-	return g.compareInput(bundled.ChangeOp, ast.OpLe, bundled.OpRead)
+	return g.compareInput(descriptor.ChangeOp, ast.OpLe, descriptor.OpRead)
 }
 
 func (g *generator) compareInput(field ident.Name, op ast.Op, n int) ast.Expr {

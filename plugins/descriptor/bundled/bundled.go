@@ -70,7 +70,7 @@ const DeletedValue = descriptor.DeletedValue
 // The values of Places.Server and Places.Writes that several connectors have.
 var (
 	byAddr  = []string{"addr"}
-	byTable = []string{TableOption}
+	byTable = []string{descriptor.TableOption}
 )
 
 func consumer(keys ...string) descriptor.Consumer { return descriptor.Consumer{Keys: keys} }

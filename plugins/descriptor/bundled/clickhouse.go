@@ -16,6 +16,7 @@ func ClickHouse() descriptor.Descriptor {
 				Server: byAddr, Writes: byTable,
 			},
 			SystemName: "ClickHouse", Dates: true, Changes: descriptor.ChangesUpserted, FlushMillis: 1000,
+			NestedValues: true, Checksums: true, SwapsTables: true, FixedKeyNames: true,
 		},
 		Client: withTLS(
 			addrOption("https://user:password@host:port/database"),

@@ -43,6 +43,7 @@ func Iceberg() descriptor.Descriptor {
 				Server: []string{"uri", "warehouse", "prefix"}, Writes: byTable,
 			},
 			Changes: descriptor.ChangesUpserted, SystemName: "Iceberg", Dates: true, StorageKind: "s3",
+			NestedValues: true, Checksums: true,
 		},
 		Client:      client,
 		Environment: AWSEnvironment(),

@@ -19,6 +19,7 @@ func Kafka() descriptor.Descriptor {
 				Consumers: []descriptor.Consumer{consumer(descriptor.Group, "topic")},
 			},
 			Describes:  true,
+			Bounded:    true,
 			Replayable: true, Handover: true, Reads: "{topic}", BuffersRecords: true,
 			LingerKey: "linger.ms", BatchBytesKey: "batch.size", Changes: descriptor.ChangesKeyed,
 		},
@@ -80,8 +81,8 @@ func Kafka() descriptor.Descriptor {
 				topic,
 				{Name: "group", Type: text, Help: "the consumer group; without it, the domain stores the offsets"},
 				{Name: descriptor.Instances, Type: number, Default: "1", Min: 1, Max: 64},
-				{Name: UpsertsOption, Type: descriptor.TypeBool, Help: "set by the SQL compiler"},
-				{Name: BoundedOption, Type: descriptor.TypeBool, Help: "set by ad-hoc queries"},
+				{Name: descriptor.UpsertsOption, Type: descriptor.TypeBool, Help: "set by the SQL compiler"},
+				{Name: descriptor.BoundedOption, Type: descriptor.TypeBool, Help: "set by ad-hoc queries"},
 			},
 			Metadata: []descriptor.Column{
 				{Name: "topic", Type: descriptor.ColumnString},
@@ -90,8 +91,8 @@ func Kafka() descriptor.Descriptor {
 				{Name: "key", Type: descriptor.ColumnString + descriptor.Optional},
 				{Name: "timestamp", Type: descriptor.ColumnDatetime},
 				descriptor.Headers,
-				{Name: ValuePrefix, Type: descriptor.ColumnBytes},
-				{Name: CleanupPolicy, Type: descriptor.ColumnString},
+				{Name: descriptor.ValuePrefix, Type: descriptor.ColumnBytes},
+				{Name: descriptor.CleanupPolicy, Type: descriptor.ColumnString},
 			},
 			Position:  []string{"offset"},
 			Modes:     []descriptor.Mode{descriptor.AckParallel, descriptor.AckSequential, descriptor.NoAckParallel},
@@ -202,7 +203,3 @@ func registryBearerRules() []rule {
 	}
 	return rules
 }
-
-// ValuePrefix is the metadata with the bytes that the Kafka source has removed from the start of a record's
-// value, such as the id of its schema. The host puts them back in error.payload.
-const ValuePrefix = "value_prefix"

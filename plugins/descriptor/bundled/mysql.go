@@ -18,14 +18,18 @@ func MySQL() descriptor.Descriptor {
 			SystemName: "MySQL", Describes: true, Captures: true, Dates: true, Changes: descriptor.ChangesUpserted,
 			PendingCopies: true,
 			FencesWrites:  true,
+			NestedValues:  true,
+			Checksums:     true,
+			SwapsTables:   true,
+			WorkTables:    true,
 		},
 		Client: withTLS(addrOption("mysql://user:password@host:port/database?sslmode=verify-full")),
 		Source: &descriptor.Source{
 			Blocking: true,
 			Options: []descriptor.Option{
-				{Name: SnapshotOption, Type: descriptor.TypeBool, Help: "also read the existing rows"},
-				{Name: TableOption, Type: descriptor.TypeString, Help: "what a SQL table with a key follows"},
-				{Name: TablesOption, Type: descriptor.TypeString, Help: "set by the SQL compiler"},
+				{Name: descriptor.SnapshotOption, Type: descriptor.TypeBool, Help: "also read the existing rows"},
+				{Name: descriptor.TableOption, Type: descriptor.TypeString, Help: "what a SQL table with a key follows"},
+				{Name: descriptor.TablesOption, Type: descriptor.TypeString, Help: "set by the SQL compiler"},
 			},
 			Metadata: []descriptor.Column{
 				{Name: "commit_time", Type: descriptor.ColumnDatetime},
@@ -53,7 +57,7 @@ func mysqlRules() *descriptor.Rules {
 				"write 'mysql://user:password@host:3306/database'; percent-encode the password"),
 		),
 		Source: []rule{{
-			Key: TableOption, When: all(set(TableOption)), Message: "TABLE needs a SQL table with a PRIMARY KEY",
+			Key: descriptor.TableOption, When: all(set(descriptor.TableOption)), Message: "TABLE needs a SQL table with a PRIMARY KEY",
 			Hint: "write CREATE TABLE name (LIKE SOURCE) FROM MYSQL ...",
 		}},
 		Sink: []rule{{

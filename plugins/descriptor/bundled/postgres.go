@@ -4,16 +4,6 @@ package bundled
 
 import "github.com/nervix-go/nervix/plugins/descriptor"
 
-// Deferred is the reason with which the PostgreSQL sink rejects a change that it has stored in
-// nervix_pending, and will write by itself. An emitter that keeps pending changes shows and retries
-// such a change. For any other emitter it counts as delivered.
-const Deferred = "duplicate key: the row waits in nervix_pending until another row gives up a unique value"
-
-// CopiesOption is an option of the PostgreSQL sink that only the host sets, for an emitter that retries
-// rejected changes. It is a JSON array of the tables to which the emitters of the same client apply
-// changes, including its own. The sink rejects a delete that would cascade to a row of one of them.
-const CopiesOption = "copies"
-
 // Postgres describes the PostgreSQL sink and the source for change data capture.
 func Postgres() descriptor.Descriptor {
 	return descriptor.Descriptor{
@@ -25,7 +15,7 @@ func Postgres() descriptor.Descriptor {
 			Places: &descriptor.Places{
 				Server:    byAddr,
 				Writes:    byTable,
-				Consumers: []descriptor.Consumer{consumer(SlotOption)},
+				Consumers: []descriptor.Consumer{consumer(descriptor.SlotOption)},
 			},
 			Reads:         "{publication}",
 			WantsPaths:    true,
@@ -33,6 +23,10 @@ func Postgres() descriptor.Descriptor {
 			Describes:     true,
 			Captures:      true,
 			Dates:         true,
+			NestedValues:  true,
+			Checksums:     true,
+			SwapsTables:   true,
+			SlotCleanup:   "run SELECT pg_drop_replication_slot('{slot}')",
 			PendingCopies: true,
 			FencesWrites:  true,
 			Changes:       descriptor.ChangesUpserted,
@@ -48,9 +42,9 @@ func Postgres() descriptor.Descriptor {
 			Options: []descriptor.Option{
 				{Name: "slot", Type: descriptor.TypeString, Required: true, Help: "logical replication slot with pgoutput"},
 				{Name: "publication", Type: descriptor.TypeString, Required: true},
-				{Name: SnapshotOption, Type: descriptor.TypeBool, Help: "also read the existing rows"},
-				{Name: TableOption, Type: descriptor.TypeString, Help: "what a SQL table with a key follows"},
-				{Name: TablesOption, Type: descriptor.TypeString, Help: "set by the SQL compiler"},
+				{Name: descriptor.SnapshotOption, Type: descriptor.TypeBool, Help: "also read the existing rows"},
+				{Name: descriptor.TableOption, Type: descriptor.TypeString, Help: "what a SQL table with a key follows"},
+				{Name: descriptor.TablesOption, Type: descriptor.TypeString, Help: "set by the SQL compiler"},
 			},
 			Metadata: []descriptor.Column{
 				{Name: "lsn", Type: descriptor.ColumnI64},

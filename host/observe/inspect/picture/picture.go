@@ -12,7 +12,6 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/secret"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/plugins/descriptor"
-	"github.com/nervix-go/nervix/plugins/descriptor/bundled"
 )
 
 // Picture is one or more domains. The zero value is empty.
@@ -159,7 +158,7 @@ func SourceName(c ast.Connection) string {
 		return secret.HideInOption(file.Text, "<secret>") // the path of a plugin can be a URL
 	}
 	name := string(c.Client.Name)
-	switch table, entries := c.Options.Find(bundled.TableOption), c.Options.Entries; {
+	switch table, entries := c.Options.Find(descriptor.TableOption), c.Options.Entries; {
 	case c.Form == "":
 		return "plugin " + name
 	case c.Inline():

@@ -1,39 +1,38 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package bundled
+package descriptor
 
-// The options of sources that concern snapshots and tables with a key. The host treats a bundled source
-// that declares SlotOption, SnapshotOption or UpsertsOption as having that feature.
+// The options of a source with Traits.Captures, which follows several tables of a database.
+//
+// A user declares each table with TableOption and SnapshotOption. The tables of one client whose other
+// options are equal share one source. That gets TablesOption in place of the two, and sends table changes:
+// JSON objects with ChangeTable, ChangeOp and the CapturedColumn.Member of each value. For example:
+//
+//	{"_table":1,"_change":8}
+//	{"_table":1,"_change":3,"id":7,"name":"Ada"}
+//	{"_table":1,"_change":9}
+//	{"_table":1,"_change":4,"id":7}
+//
+// This is a snapshot with one row, which is then deleted. sdk.Connector.WithCapture declares the options and
+// writes the changes.
 const (
-	SlotOption     = "slot"
+	// TableOption, of TypeString, is SourceTable.Source. A mirror also sets it in its sinks, to a result of
+	// JoinTableName.
+	TableOption = "table"
+	// SnapshotOption, of TypeBool, asks for the existing rows too.
 	SnapshotOption = "snapshot"
-	// TableOption is the TABLE clause. The SQL compiler replaces it with TablesOption, a JSON array of
-	// CapturedTable, which makes the PostgreSQL source send table changes in place of its usual events.
-	TableOption  = "table"
+	// TablesOption, of TypeString, is a JSON array of CapturedTable. Only the host sets it.
 	TablesOption = "tables"
-	// UpsertsOption makes the Kafka source send a record without a value as Tombstone, and a key that is not
-	// UTF-8 in hexadecimal.
-	UpsertsOption = "upserts"
-	// BoundedOption makes a Kafka source without a group read the records that the topic has when it
-	// is opened, and then finish.
-	BoundedOption = "bounded"
+	// SlotOption may name a place in the log that the server keeps for one reader. The tables that share a
+	// slot must agree in their other options.
+	SlotOption = "slot"
 )
 
-// CleanupPolicy is the metadata with the topic's cleanup.policy under UpsertsOption. Otherwise it is empty.
-const CleanupPolicy = "cleanup_policy"
-
-// Tombstone is the payload of a record without a value under UpsertsOption.
-const Tombstone = "\xff\x00nervix tombstone"
-
-// DebeziumMessage is the message name in the format of DECODE DEBEZIUM. The Kafka source then passes on
-// Avro values with their schema as the layout, even if the format is JSON, and converts Avro keys to JSON.
-const DebeziumMessage = "debezium"
-
-// CapturedTable describes a SQL table that follows a PostgreSQL table.
+// CapturedTable describes a SQL table that follows a table of a database.
 type CapturedTable struct {
 	// ID changes whenever the SQL table starts without rows.
 	ID string `json:"id"`
-	// Source is "table" or "schema.table".
+	// Source is the table's TableOption.
 	Source   string `json:"source"`
 	Snapshot bool   `json:"snapshot,omitempty"`
 	// Mirrored means that a mirror has declared the table. If it does not fit the source, or is missing there,
@@ -75,7 +74,7 @@ type CapturedColumn struct {
 	AllYears bool `json:"all_years,omitempty"`
 	// DateKey marks a DATE column of the key. The table drops its time of day.
 	DateKey bool `json:"date_key,omitempty"`
-	// SourceType, if not empty, is the descriptor.SourceColumn.SourceType that a mirror expects. The table
+	// SourceType, if not empty, is the SourceColumn.SourceType that a mirror expects. The table
 	// is suspended while the column has another, so that no row overtakes the change of its copy.
 	SourceType string `json:"source_type,omitempty"`
 	// Scale is the number of decimals of a DECIMAL, and otherwise nil.
@@ -102,13 +101,13 @@ const (
 	// ChangeTable is the position of the table in TablesOption, from 1. OpResume has 0, for all tables.
 	ChangeTable = "_table"
 	// ChangeNumber increases with the changes of a log, from 2, and is the same if the source sends one again
-	// under another origin. It is null for the rows of a snapshot. For Kafka it has another meaning:
-	// the record's timestamp and partition, as package changecodec defines.
+	// under another origin. It is null for the rows of a snapshot. A source may always omit it.
+	// For keyed records, the host derives it from their timestamp and partition.
 	ChangeNumber = "_number"
 	// ChangeOmitted lists the fields that keep their stored value, separated by commas.
-	// For Debezium, a changecodec.EventInfo follows them.
+	// For Debezium, the host appends what it knows of the event.
 	ChangeOmitted = "_omitted"
-	// ChangeRecordKey is the key of a Kafka record.
+	// ChangeRecordKey is the key of a record under UpsertsOption. Only the host sets it.
 	ChangeRecordKey = "_record_key"
 )
 
