@@ -22,8 +22,8 @@ type Connector struct {
 	// Describe lists the tables of a source for LIKE SOURCE and mirrors. It is nil unless the descriptor has
 	// the trait Describes. It may be called concurrently, and must not change the source.
 	Describe func(ctx context.Context, r DescribeRequest) (descriptor.Catalog, error)
-	// Checksum reads a page of a table for VERIFY MIRROR. It is nil unless a mirror can use the
-	// connector. It may be called concurrently, and must not change the table.
+	// Checksum reads a page of a table for VERIFY MIRROR. It is nil unless the descriptor has the
+	// trait Checksums. It may be called concurrently, and must not change the table.
 	Checksum func(ctx context.Context, r ChecksumRequest) (descriptor.ChecksumPage, error)
 }
 
@@ -95,8 +95,8 @@ type SourceRequest struct {
 	// Ordered means that a record replaces the earlier ones with its key, in the order of delivery. A source
 	// whose partitions are files should then read them one after another, beginning with the earliest.
 	Ordered bool
-	// Changes means that the rows go to a table that deletes a key for a JSON object with "__deleted":true,
-	// and that accepts descriptor.BeginSnapshot and descriptor.EndSnapshot.
+	// Changes means that the rows go to a table that accepts descriptor.DeletePrefix,
+	// descriptor.BeginSnapshot and descriptor.EndSnapshot.
 	Changes bool
 	// Metadata names the metadata columns that the ingestor uses; see [Batch.Wants].
 	Metadata []string

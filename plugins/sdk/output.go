@@ -14,6 +14,7 @@ import (
 )
 
 // Output receives what a [Reader] reads. A row is a payload in the format of the table's DECODE clause.
+// A Reader of [Connector.WithCapture] writes its rows to a [Table] instead.
 //
 // The methods copy their arguments, and block under backpressure. After a failure they do nothing, and
 // Checkpoint returns the error. Only one goroutine may use an Output at a time, and only during Read.
@@ -40,6 +41,7 @@ type Output struct {
 	// checkpoint.
 	inSnapshot, checkpointInSnapshot bool
 	scratch                          []byte
+	tables                           tableSet
 }
 
 // Insert adds a row. It is the same as Upsert, for a source whose rows never change.
@@ -49,6 +51,8 @@ func (o *Output) Insert(row []byte) { o.Upsert(row) }
 // A row above Environment.MaxPayload is subject to the table's ON MESSAGE ERROR.
 func (o *Output) Upsert(row []byte) {
 	switch limit := o.request.Environment.MaxPayload; {
+	case len(o.tables.all) > 0:
+		o.fail(errNoTable)
 	case len(row) > limit:
 		o.addInvalid(fmt.Sprintf("the row has %d bytes, the limit is %d", len(row), limit))
 	case string(row) == descriptor.BeginSnapshot || string(row) == descriptor.EndSnapshot:
@@ -58,10 +62,8 @@ func (o *Output) Upsert(row []byte) {
 	}
 }
 
-// Delete removes a row. key is a JSON object with at least the fields of the primary key, such as {"id":7}.
-//
-// It needs a table with a key and DECODE JSON, and without ON MESSAGE ERROR LOG. For another table with a key
-// the source fails. For one without a key, the delete is subject to ON MESSAGE ERROR.
+// Delete removes a row. key is a JSON object with at least the columns of the primary key, such as {"id":7},
+// whatever the format of the rows. In a table without a key, the delete is subject to ON MESSAGE ERROR.
 func (o *Output) Delete(key []byte) {
 	members, isObject := bytes.CutPrefix(bytes.TrimSpace(key), []byte("{"))
 	switch {
@@ -71,14 +73,14 @@ func (o *Output) Delete(key []byte) {
 	case !o.request.Changes:
 		o.addInvalid("a delete needs a table with a PRIMARY KEY")
 	default:
-		o.scratch = append(append(o.scratch[:0], `{"__deleted":true,`...), members...)
+		o.scratch = append(append(o.scratch[:0], descriptor.DeletePrefix...), members...)
 		o.Upsert(o.scratch)
 	}
 }
 
 // BeginSnapshot announces all current rows of the source. Queries wait until EndSnapshot. A snapshot may
 // contain checkpoints, and Read continues it from their cursors without calling BeginSnapshot. Calling it
-// again starts the snapshot over. A table with a key must be as Delete requires.
+// again starts the snapshot over.
 func (o *Output) BeginSnapshot() {
 	// A crash could otherwise repeat the end of the last snapshot after this beginning, and empty the table.
 	if o.checkpointInSnapshot && !o.inSnapshot {
@@ -106,12 +108,13 @@ func (o *Output) EndSnapshot() {
 // stores it once they are durable. It is cheap enough to call after each row.
 //
 // It returns an error if the source is being closed, if cursor exceeds [MaxCursorBytes], or if an earlier
-// call has failed. Read should return that error.
+// call has failed. Read should return that error. Each table beyond 125 takes 8 bytes off that limit.
 func (o *Output) Checkpoint(cursor []byte) error {
-	if len(cursor) > MaxCursorBytes {
-		o.fail(fmt.Errorf("a cursor has %d bytes, the limit is %d", len(cursor), MaxCursorBytes))
+	if limit := cursorLimit(len(o.tables.followers)); len(cursor) > limit {
+		o.fail(fmt.Errorf("a cursor has %d bytes, the limit is %d", len(cursor), limit))
 	}
-	if o.rows > o.checkpointRows || !bytes.Equal(cursor, o.cursor) {
+	if o.rows > o.checkpointRows || o.tables.changed || !bytes.Equal(cursor, o.cursor) {
+		o.checkpointTables()
 		o.cursor = append(o.cursor[:0], cursor...)
 		o.checkpointRows, o.checkpointInSnapshot = o.rows, o.inSnapshot
 		o.recent.add(checkpointEntry, cursor)
@@ -120,11 +123,16 @@ func (o *Output) Checkpoint(cursor []byte) error {
 	return cmp.Or(o.err, o.ctx.Err())
 }
 
+var errNoTable = errors.New("a Reader of WithCapture must write to Output.Table")
+
 // checkTable fails the source and returns false if its table has a key, but would keep deleted rows.
 func (o *Output) checkTable() bool {
+	if len(o.tables.all) > 0 {
+		o.fail(errNoTable)
+		return false
+	}
 	if o.request.Ordered && !o.request.Changes {
-		o.fail(errors.New("deletes and snapshots need a table with DECODE JSON, and without ON MESSAGE ERROR LOG " +
-			"or a column __deleted or __op"))
+		o.fail(errors.New("a table with DECODE DEBEZIUM, or a column __deleted or __op, takes no deletes and snapshots"))
 		return false
 	}
 	return true
@@ -161,6 +169,9 @@ func (o *Output) readAll(r Reader) error {
 		}
 		if o.err != nil || err != nil {
 			return cmp.Or(o.err, err)
+		}
+		if len(o.recent.entries) > 0 { // reports need no checkpoint
+			o.flush()
 		}
 		if o.rows > before {
 			idle, caughtUp = idleBackoff{}, false

@@ -13,7 +13,7 @@ const MaxCursorBytes = 64 << 10
 
 // Reader is the simple way to write a source. It reads one ordered input, and names its place in that
 // input with a cursor. The SDK does the batching and the flow control, and redelivers rows from memory.
-// See [Connector.WithReader].
+// See [Connector.WithReader], and [Connector.WithCapture] for one that feeds several tables.
 type Reader interface {
 	// Open connects to the external system. ctx bounds only this call. The positions in r belong to the SDK.
 	Open(ctx context.Context, r SourceRequest) error
@@ -59,7 +59,16 @@ func (c Connector) WithReader(replay Replay, newReader func() Reader) Connector 
 	if replay == ReplayDeterministic {
 		terms.Sequence = offsetColumn
 	}
-	c.Descriptor.Source = &terms
+	c.Descriptor.Source, c.Descriptor.Traits = &terms, copyOrNew(c.Descriptor.Traits)
+	c.Descriptor.Traits.KeyDeletes = true
 	c.Source = func() Source { return &readerSource{reader: newReader(), replay: replay} }
 	return c
+}
+
+// copyOrNew returns a copy of *p, or a zero value if p is nil.
+func copyOrNew[T any](p *T) *T {
+	if p == nil {
+		return new(T)
+	}
+	return new(*p)
 }

@@ -24,6 +24,9 @@ const (
 	endEntry
 	checkpointEntry // its data is the cursor
 	caughtUpEntry
+	tablesEntry  // its data is checkpoint.tables of the checkpoints that follow
+	reportEntry  // its data is a tableReport
+	barrierEntry // later entries wait until all earlier ones are durable
 )
 
 func (k entryKind) numbered() bool { return k < checkpointEntry }

@@ -26,11 +26,18 @@ const backlogCheckpointRows = 128 << 10
 // The host can therefore store a position beyond the checkpoint, such as 130 rows with a cursor after 100.
 // After a crash, the Reader starts at that cursor. If its replay is deterministic, its first 30 rows are
 // skipped. Otherwise they are delivered again, numbered from 130.
+//
+// A capture also declares its numbers, so that each table can restore the order of its changes. It must never
+// reuse one. It therefore continues after the furthest row that any table has seen, such as 150, and its first
+// row cancels those from 130 on.
 type readerSource struct {
 	reader  Reader
 	replay  Replay
 	request SourceRequest
 	queue   *chunkQueue
+	// capture is nil unless the Reader writes to tables. tableStates is then the last tablesEntry.
+	capture     *captureReports
+	tableStates []byte
 	// start runs the Reader unless that was done, and cancel stops it.
 	start   func()
 	cancel  context.CancelFunc
@@ -59,6 +66,14 @@ func (s *readerSource) Open(ctx context.Context, r SourceRequest) (SourceOpened,
 	if s.replay != ReplayDeterministic {
 		last.rows = rows
 	}
+	var tables []descriptor.CapturedTable
+	if s.capture != nil {
+		tables, err = capturedTables(r)
+		if err != nil {
+			return SourceOpened{}, err
+		}
+		s.capture.open(tables)
+	}
 	s.request, s.queue = r, newChunkQueue()
 	s.next, s.acknowledged, s.inSnapshot = last.rows, rows, last.inSnapshot
 
@@ -66,9 +81,17 @@ func (s *readerSource) Open(ctx context.Context, r SourceRequest) (SourceOpened,
 		queue: s.queue, request: &s.request, cursor: bytes.Clone(last.cursor),
 		inSnapshot: last.inSnapshot, checkpointInSnapshot: last.inSnapshot,
 	}
+	if s.capture != nil {
+		s.next = max(rows, furthestRows(r))
+		out.follow(tables, last.tables)
+	}
 	out.ctx, s.cancel = context.WithCancel(context.Background())
 	s.start = sync.OnceFunc(func() {
 		s.running.Go(func() {
+			if s.capture != nil {
+				out.addResume(rows)
+				out.flush()
+			}
 			s.queue.end(recovery{log: r.Environment.Log}.run(func() error { return out.readAll(s.reader) }))
 		})
 	})
@@ -77,7 +100,7 @@ func (s *readerSource) Open(ctx context.Context, r SourceRequest) (SourceOpened,
 	if rows > 0 {
 		partitions[0].Position = appendRowPosition(nil, rows)
 	}
-	if rows > 0 || len(last.cursor) > 0 {
+	if rows > 0 || len(last.cursor)+len(last.tables) > 0 {
 		partitions[1].Position = last.appendPosition(nil, rows)
 	}
 	return SourceOpened{Partitioned: true, Partitions: partitions}, s.reader.Open(ctx, r)
@@ -93,6 +116,9 @@ func (s *readerSource) Read(ctx context.Context, b *Batch) error {
 	var err error
 	if len(s.dueCheckpoint) == 0 {
 		err = s.fill(ctx, b)
+	}
+	if s.capture != nil {
+		s.capture.finish(b)
 	}
 	if len(s.dueCheckpoint) > 0 {
 		if b.Rows() == b.rowLimit {
@@ -123,7 +149,7 @@ func (s *readerSource) fill(ctx context.Context, b *Batch) (err error) {
 		e := s.unsent.entries[0]
 		// Once a snapshot has begun, no crash may repeat the end of an earlier one. So its beginning waits
 		// until all earlier rows and checkpoints are durable.
-		if e.kind == beginEntry && (hasCheckpoint || len(s.lastPosition) > 0) {
+		if (e.kind == beginEntry || e.kind == barrierEntry) && (hasCheckpoint || len(s.lastPosition) > 0) {
 			if taken == 0 {
 				<-ctx.Done() // an acknowledgement ends it
 			}
@@ -140,9 +166,14 @@ func (s *readerSource) fill(ctx context.Context, b *Batch) (err error) {
 		s.unsent.entries, s.unsent.data = s.unsent.entries[1:], s.unsent.data[e.size:]
 		switch e.kind {
 		case checkpointEntry:
-			last, hasCheckpoint = checkpoint{data, s.next, s.inSnapshot}, true
+			last, hasCheckpoint = checkpoint{data, s.next, s.inSnapshot, s.tableStates}, true
 		case caughtUpEntry:
 			s.caughtUp = true
+		case tablesEntry:
+			s.tableStates = bytes.Clone(data)
+		case reportEntry:
+			s.capture.apply(b, data)
+		case barrierEntry:
 		default:
 			s.addNext(b, e.kind, data)
 		}
@@ -216,7 +247,7 @@ func (s *readerSource) Reject(_ context.Context, position []byte, b *Batch) erro
 	}
 	wanted := rowsThrough(position) - 1
 	// A table restores the order of changes by their numbers. Without those, this one could undo a later one.
-	if s.request.Ordered && s.replay != ReplayDeterministic && wanted+1 < s.next {
+	if s.request.Ordered && s.replay != ReplayDeterministic && s.capture == nil && wanted+1 < s.next {
 		return errors.New("a change has failed, so the source is read again from its last checkpoint")
 	}
 	for _, c := range slices.Backward(s.chunks) {

@@ -66,7 +66,10 @@ type sentRow struct {
 }
 
 func openReader(t *testing.T, reader Reader, replay Replay, r SourceRequest) *readerHost {
-	c := Connector{}.WithReader(replay, func() Reader { return reader })
+	return openConnector(t, Connector{}.WithReader(replay, func() Reader { return reader }), r)
+}
+
+func openConnector(t *testing.T, c Connector, r SourceRequest) *readerHost {
 	h := &readerHost{t: t, source: c.Source().(*readerSource)}
 	h.batch = newBatch(c.Descriptor.Source.Metadata, func(string) bool { return false }, 1<<20, 1000)
 	h.batch.status = newStatus(true)

@@ -4,6 +4,8 @@ package sdk
 
 import (
 	"bytes"
+	"errors"
+	"io"
 	"slices"
 
 	"github.com/nervix-go/nervix/plugins/descriptor"
@@ -16,10 +18,15 @@ import (
 // Loading also announces a snapshot that is resumed, whose earlier rows must stay. So only a source that
 // starts without a position begins one. That row has an empty position, and the end repeats the position
 // before it. An end without a beginning has no effect on the table.
+//
+// A crash can store the position of the last row, and lose the end. The source then resumes with no snapshot
+// to report. So each source that resumes gets an end, as soon as it is clear that no snapshot is running.
 type snapshotBounds struct {
 	enabled bool
 	// atStart means that the source has started without a position, and no row has been sent.
 	atStart bool
+	// resumed means that it has started with a position, and has yet to show whether a snapshot is running.
+	resumed bool
 	// reading is true during Source.Read, the only call that may add new rows.
 	reading bool
 	// loading means that a snapshot is running or has yet to get its last row, and ended that this is due.
@@ -44,7 +51,7 @@ func newSnapshotBounds(d descriptor.Descriptor, r SourceRequest, opened SourceOp
 	if opened.Restarted || len(r.Position) == 0 {
 		return snapshotBounds{enabled: true, atStart: true}
 	}
-	return snapshotBounds{enabled: true, lastPosition: bytes.Clone(r.Position)}
+	return snapshotBounds{enabled: true, resumed: true, lastPosition: bytes.Clone(r.Position)}
 }
 
 // reserved returns the rows of credit that Source.Read must leave unused.
@@ -68,8 +75,8 @@ func (s *snapshotBounds) noteLoading(b *Batch, running bool) {
 	s.loading = s.loading || running
 }
 
-// finishRead follows Source.Read, and adds the end of a snapshot if that is due.
-func (s *snapshotBounds) finishRead(b *Batch) {
+// finishRead follows Source.Read, which has returned err, and adds the end of a snapshot if that is due.
+func (s *snapshotBounds) finishRead(b *Batch, err error) {
 	s.reading = false
 	if !s.enabled {
 		return
@@ -78,11 +85,18 @@ func (s *snapshotBounds) finishRead(b *Batch) {
 		s.atStart = false
 		s.lastPosition = append(s.lastPosition[:0], b.position.values[b.position.offsets[rows-1]:]...)
 	}
+	caughtUpAt, caughtUp := b.status.caughtUp[0]
+	if s.resumed && (s.loading || b.Rows() > 0 || caughtUp || errors.Is(err, io.EOF)) {
+		s.resumed, s.ended = false, s.ended || !s.loading
+	}
 	unfinished := slices.ContainsFunc(b.notices, (*pluginv1.Notice).GetUnfinished) // no row may follow
 	if s.ended && !unfinished {
 		s.loading, s.ended = false, false
 		s.endPosition = append([]byte{}, s.lastPosition...)
 		b.Append([]byte(descriptor.EndSnapshot), s.endPosition)
+		if caughtUp && caughtUpAt == b.Rows()-1 {
+			b.CaughtUp(0)
+		}
 	}
 }
 

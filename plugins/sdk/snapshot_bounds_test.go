@@ -32,8 +32,33 @@ func TestOnlyASnapshotFromTheStartGetsABeginning(t *testing.T) {
 		b.Loading(0, true)
 		b.Append([]byte("row"), []byte("1"))
 		b.Loading(0, false)
-		b.bounds.finishRead(b)
+		b.bounds.finishRead(b, nil)
 		require.Equal(t, string(b.payload.values), c.payloads)
 		require.Equal(t, string(b.position.values), c.positions)
+	}
+}
+
+func TestResumingAfterTheLastRowEndsTheSnapshot(t *testing.T) {
+	d := descriptor.Descriptor{Source: &descriptor.Source{}, Traits: &descriptor.Traits{Replayable: true}}
+	for name, c := range map[string]struct {
+		read     func(*Batch)
+		payloads string
+	}{
+		"idle":      {func(*Batch) {}, ""},
+		"caught up": {func(b *Batch) { b.CaughtUp(0) }, descriptor.EndSnapshot},
+		"changes":   {func(b *Batch) { b.Append([]byte("row"), []byte("1")) }, "row" + descriptor.EndSnapshot},
+		"loading":   {func(b *Batch) { b.Loading(0, true); b.Append([]byte("row"), []byte("1")) }, "row"},
+	} {
+		b := newBatch(nil, nil, 1<<20, 10)
+		b.status = newStatus(true)
+		b.bounds = newSnapshotBounds(d, SourceRequest{Changes: true, Window: 100, Position: []byte("0")}, SourceOpened{}, nil)
+		for _, read := range []func(*Batch){c.read, func(*Batch) {}} {
+			b.bounds.reading = true
+			read(b)
+			b.bounds.finishRead(b, nil)
+		}
+		if got := string(b.payload.values); got != c.payloads {
+			t.Errorf("%s: got %q, want %q", name, got, c.payloads)
+		}
 	}
 }

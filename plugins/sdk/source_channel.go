@@ -353,7 +353,7 @@ func (c *sourceChannel) read(ctx context.Context, cancel context.CancelFunc) err
 	if c.idle.wait(ctx) {
 		c.batch.bounds.reading = true
 		err = c.call(ctx, func(ctx context.Context) error { return c.source.Read(ctx, c.batch) })
-		c.batch.bounds.finishRead(c.batch)
+		c.batch.bounds.finishRead(c.batch, err)
 	}
 	interrupted, ended := ctx.Err() != nil, errors.Is(err, io.EOF)
 	cancel()

@@ -3,6 +3,7 @@
 package reader
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -100,6 +101,9 @@ func TestReader(t *testing.T) {
 			nodes.VerifyConnector(t, dir, filepath.Join(dir, kind), config, holding)
 		})
 	}
+	t.Run("formats", func(t *testing.T) { deletesInAnyFormat(t, start(t, program, "log")) })
+	t.Run("mirror", func(t *testing.T) { mirrorsTables(t, start(t, program, "tables")) })
+	t.Run("no capture", func(t *testing.T) { refusesToCapture(t, start(t, program, "log")) })
 	t.Run("counts once", func(t *testing.T) { countsOnce(t, start(t, program, "log")) })
 	t.Run("warns", func(t *testing.T) {
 		f := start(t, program, "varying")
@@ -125,6 +129,67 @@ func appliesChanges(t *testing.T, f *fixture) {
 	f.await("SELECT * FROM n", "2")
 	f.write("begin", "end")
 	f.await("SELECT * FROM n", "0")
+}
+
+func deletesInAnyFormat(t *testing.T, f *fixture) {
+	f.Run("CREATE SCHEMA item (id I64, name STRING)")
+	f.Run("CREATE WIRE CSV SCHEMA item_csv MODE STRICT DELIMITER '|' (id integer, name string)")
+	f.Run("CREATE CODEC piped FROM WIRE CSV SCHEMA item_csv TO SCHEMA item")
+	for i, c := range []struct{ clauses, row string }{
+		{"DECODE CSV", "%d,%s"},
+		{"DECODE USING piped", "%d|%s"},
+	} {
+		f.file = filepath.Join(t.TempDir(), "journal")
+		nodes.WriteFile(t, f.file, nil)
+		f.Run(fmt.Sprintf("CREATE TABLE t%d (id BIGINT PRIMARY KEY, name TEXT NOT NULL) FROM PLUGIN c OPTIONS {'file' = '%s'} %s",
+			i, f.file, c.clauses))
+		names := fmt.Sprintf("SELECT string_agg(name, '' ORDER BY id) FROM t%d", i)
+		row := func(id int, name string) string { return fmt.Sprintf(c.row, id, name) }
+		f.write("begin", row(1, "a"), row(2, "b"), row(3, "c"), "end", `-{"id":1}`, `-{"id":2}`, row(2, "B"), row(4, "d"))
+		f.await(names, "Bcd")
+		f.write("begin", row(4, "D"), "end")
+		f.await(names, "D")
+	}
+}
+
+func mirrorsTables(t *testing.T, f *fixture) {
+	const both = `SELECT (SELECT string_agg("Full Name", '' ORDER BY id) FROM m_a) || (SELECT count(*) FROM m_b)`
+	f.write(`a {"id":1,"Full Name":"x"}`, `b {"id":1}`, `a {"id":2,"Full Name":"y"}`, `skipped {"id":1}`)
+	options := "OPTIONS {'file' = '" + f.file + "'}"
+	f.Run("CREATE MIRROR m FROM PLUGIN c " + options + " EXCEPT ('skip*')")
+	f.Expect(both, "xy1") // the query waits for the snapshots
+	f.write(`a -{"id":1}`, `b {"id":2}`)
+	f.await(both, "y2")
+	f.crash()
+	f.write(`a {"id":3,"Full Name":"z"}`, `later {"id":7}`)
+	f.await(both, "yz2")
+	f.await("SELECT id FROM m_later", "7")
+
+	f.Run("CREATE TABLE own (id BIGINT PRIMARY KEY) FROM PLUGIN c " + options + " SNAPSHOT TABLE 'a'")
+	f.await("SELECT sum(id) FROM own", "5")
+	f.refuses("CREATE TABLE raw (id BIGINT) FROM PLUGIN c "+options+" DECODE JSON", "only SQL tables that have a key")
+	f.refuses("CREATE MIRROR n FROM PLUGIN c OPTIONS {'table' = 'a'}", "sets the option 'table' itself")
+	f.refuses("CREATE MIRROR n FROM PLUGIN c "+options+" TO PLUGIN c", "the tables that it reads")
+}
+
+func refusesToCapture(_ *testing.T, f *fixture) {
+	f.refuses("CREATE MIRROR m FROM PLUGIN c", "needs the traits Captures and Describes")
+	f.refuses("CREATE TABLE t (id BIGINT PRIMARY KEY) FROM PLUGIN c", "the table needs DECODE")
+	f.createTable("t", "id BIGINT")
+	f.refuses("CREATE EMITTER e FROM t TO PLUGIN c CREATE IF MISSING", "create_if_missing")
+}
+
+func (f *fixture) refuses(sql, reason string) {
+	f.t.Helper()
+	_, err := f.Try(sql)
+	if err == nil {
+		f.t.Fatalf("%s is accepted", sql)
+	}
+	text := err.Error()
+	if failure, ok := errors.AsType[*pgconn.PgError](err); ok {
+		text += failure.Hint
+	}
+	nodes.Contains(f.t, text, reason)
 }
 
 func countsOnce(t *testing.T, f *fixture) {

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Command journal is a connector that follows a file of changes. Its kind is the name of its file, and
-// only the kind "log" declares its replay deterministic and takes nested values.
+// only the kind "log" declares its replay deterministic and takes nested values. The kind "tables"
+// captures several tables.
 package main
 
 import (
@@ -27,6 +28,11 @@ func main() {
 		Sink:   &descriptor.Sink{Options: options, AnyValues: true},
 		Traits: &descriptor.Traits{NestedValues: kind == "log"},
 	}}
+	if kind == "tables" {
+		c.Describe = describeTables
+		sdk.Serve(c.WithCapture(func() sdk.Reader { return &tableJournal{} }))
+		return
+	}
 	sdk.Serve(c.WithReader(replay, func() sdk.Reader { return &journal{} }))
 }
 

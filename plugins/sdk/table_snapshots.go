@@ -1,0 +1,216 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package sdk
+
+import (
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"hash/fnv"
+	"slices"
+
+	"github.com/nervix-go/nervix/plugins/descriptor"
+)
+
+// snapshotState is how far the snapshot of a follower is. It is stored in two bits.
+type snapshotState uint64
+
+const (
+	snapshotNeeded snapshotState = iota
+	snapshotRunning
+	snapshotComplete
+
+	snapshotStateMask = 3
+	// tableStateBytes is the size of follower.identity together with its snapshotState.
+	tableStateBytes = 8
+	// progressRows is the number of rows of a snapshot between two reports of its progress.
+	progressRows = 10_000
+)
+
+// shownStates has descriptor.SnapshotProgress.State by snapshotState.
+var shownStates = [...]string{descriptor.SnapshotWaiting, descriptor.SnapshotRunning, descriptor.SnapshotComplete}
+
+// follower is a SQL table that follows a Table.
+type follower struct {
+	descriptor.CapturedTable
+	// number is its descriptor.ChangeTable. identity finds its state among those of a checkpoint, and changes
+	// whenever the table needs all rows again.
+	number   int
+	identity uint64
+	// snapshot is the current state, and checkpointed that of the last checkpoint.
+	snapshot, checkpointed snapshotState
+	// resumable means that a checkpoint within a snapshot may still be the last durable one.
+	resumable    bool
+	snapshotRows uint64
+}
+
+// tableSet is the part of an Output that a capture uses. It is zero for another Reader.
+type tableSet struct {
+	all       []*Table
+	byName    map[string]*Table
+	followers []*follower
+	// changed means that a snapshotState may differ from the checkpointed one.
+	changed     bool
+	catalogHash string
+	parser      objectParser
+}
+
+// capturedTables decodes descriptor.TablesOption.
+func capturedTables(r SourceRequest) (tables []descriptor.CapturedTable, _ error) {
+	err := json.Unmarshal([]byte(r.Options[descriptor.TablesOption]), &tables)
+	if err != nil || len(tables) == 0 {
+		return nil, Definitive(errors.New("this source feeds only SQL tables that have a key and no DECODE"))
+	}
+	if i := slices.IndexFunc(tables, func(t descriptor.CapturedTable) bool { return t.Keyless }); i >= 0 {
+		return nil, Definitive(fmt.Errorf("an sdk.Reader cannot follow %s, which has no key", tables[i].Source))
+	}
+	return tables, nil
+}
+
+// follow sets the tables of o. stored is checkpoint.tables.
+func (o *Output) follow(tables []descriptor.CapturedTable, stored []byte) {
+	states := map[uint64]snapshotState{}
+	for entry := range slices.Chunk(stored, tableStateBytes) {
+		word := binary.LittleEndian.Uint64(entry)
+		states[word&^snapshotStateMask] = min(snapshotState(word&snapshotStateMask), snapshotComplete)
+	}
+	s := &o.tables
+	s.byName, s.changed = map[string]*Table{}, true
+	for i, declared := range tables {
+		f := &follower{CapturedTable: declared, number: i + 1, identity: identityOf(declared)}
+		state, known := states[f.identity]
+		if !known && !declared.Snapshot {
+			state = snapshotComplete
+		}
+		f.snapshot, f.checkpointed, f.resumable = state, state, state == snapshotRunning
+		if s.byName[f.Source] == nil {
+			s.byName[f.Source] = &Table{out: o, name: f.Source}
+			s.all = append(s.all, s.byName[f.Source])
+		}
+		t := s.byName[f.Source]
+		t.followers, s.followers = append(t.followers, f), append(s.followers, f)
+		o.reportProgress(f)
+	}
+}
+
+func identityOf(t descriptor.CapturedTable) uint64 {
+	h := fnv.New64a()
+	fmt.Fprintf(h, "%q %q %t", t.ID, t.Source, t.Snapshot)
+	for _, c := range t.Columns {
+		fmt.Fprintf(h, " %q %s %t", c.Name, c.Form, c.List)
+	}
+	return h.Sum64() &^ snapshotStateMask
+}
+
+func (o *Output) setSnapshot(f *follower, state snapshotState) {
+	if state != snapshotComplete {
+		f.snapshotRows = 0
+	}
+	f.snapshot, o.tables.changed = state, true
+	o.reportProgress(f)
+}
+
+func (o *Output) countSnapshotRow(f *follower) {
+	f.snapshotRows++
+	if f.snapshotRows%progressRows == 0 {
+		o.reportProgress(f)
+	}
+}
+
+// abandonSnapshot precedes the beginning of a snapshot. If a crash then resumed an earlier snapshot, the end of
+// that would delete the rows before its cursor. So the last checkpoint is repeated with the snapshot as needed,
+// and the beginning waits until that is durable.
+func (o *Output) abandonSnapshot(f *follower) {
+	if f.checkpointed == snapshotRunning {
+		f.checkpointed = snapshotNeeded
+		o.addTableStates()
+		o.recent.add(checkpointEntry, o.cursor)
+	}
+	if f.resumable {
+		f.resumable = false
+		o.recent.add(barrierEntry, nil)
+	}
+}
+
+// checkpointTables precedes a checkpoint, and adds the states that have changed.
+func (o *Output) checkpointTables() {
+	if !o.tables.changed {
+		return
+	}
+	o.tables.changed = false
+	for _, f := range o.tables.followers {
+		f.checkpointed = f.snapshot
+		f.resumable = f.resumable || f.snapshot == snapshotRunning
+	}
+	o.addTableStates()
+}
+
+func (o *Output) addTableStates() {
+	o.scratch = o.scratch[:0]
+	for _, f := range o.tables.followers {
+		o.scratch = binary.LittleEndian.AppendUint64(o.scratch, f.identity|uint64(f.checkpointed))
+	}
+	o.recent.add(tablesEntry, o.scratch)
+}
+
+// tableReport is the JSON of a reportEntry. It has one of State, Unread and CatalogHash.
+type tableReport struct {
+	// Number is that of a follower, unless CatalogHash is set.
+	Number              int
+	State               string
+	Rows                uint64
+	Unread, CatalogHash *string
+}
+
+func (o *Output) reportProgress(f *follower) {
+	o.report(tableReport{Number: f.number, State: shownStates[f.snapshot], Rows: f.snapshotRows})
+}
+
+func (o *Output) report(r tableReport) {
+	text, _ := json.Marshal(r) // none of its types can fail
+	o.recent.add(reportEntry, text)
+}
+
+// captureReports passes the reports of an Output to the host, in the order of its rows.
+type captureReports struct {
+	// status has a snapshot for each follower. due means that the host has an older one.
+	status descriptor.CaptureStatus
+	due    bool
+}
+
+func (c *captureReports) open(tables []descriptor.CapturedTable) {
+	c.status.RetainedBytes = -1
+	for _, t := range tables {
+		c.status.Snapshots = append(c.status.Snapshots, descriptor.SnapshotProgress{Table: t.Source})
+	}
+}
+
+// apply takes the data of a reportEntry.
+func (c *captureReports) apply(b *Batch, data []byte) {
+	var r tableReport
+	_ = json.Unmarshal(data, &r) // Output.report wrote it
+	if r.CatalogHash != nil {
+		c.status.CatalogHash, c.due = *r.CatalogHash, true
+		return
+	}
+	progress := &c.status.Snapshots[r.Number-1]
+	if r.Unread != nil {
+		b.Unread(descriptor.SuspendedTable(progress.Table), *r.Unread)
+		return
+	}
+	progress.State, progress.Rows, c.due = r.State, r.Rows, true
+	b.Loading(r.Number, r.State != descriptor.SnapshotComplete)
+}
+
+// tablesPerBatch is the number of tables for which batches of the usual size suffice.
+const tablesPerBatch = 16
+
+// finish follows the last entry of a batch.
+func (c *captureReports) finish(b *Batch) {
+	b.Scale(1 + len(c.status.Snapshots)/tablesPerBatch)
+	if c.due {
+		c.due = false
+		b.Capture(c.status)
+	}
+}
