@@ -129,6 +129,9 @@ func (g *Graph) Subscription(s *ast.CreateSubscription) (*Subscription, fault.Di
 	if ast.SessionOf(s.Relay.Name) != "" {
 		return nil, fault.Diagnostics{catalog.PrivateToSession(s.Relay.Name, s.Relay.Span)}
 	}
+	if faults := g.CheckMaintained(s.Relay.Name, s.Relay.Span); faults != nil {
+		return nil, faults
+	}
 	plan.Updating = g.catalog.UpdatingTable(s.Relay.Name) != nil
 	if s.Rate != nil {
 		plan.Rate = s.Rate.Value

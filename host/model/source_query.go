@@ -42,11 +42,15 @@ func (g *Graph) BoundedIngestor(name ident.Name) *Ingestor {
 }
 
 // ReadableFromSources reports whether a query can compute the rows of a relation that stores none.
-// That holds for a table with a BoundedIngestor, and for a stateless view of only such tables.
+// That holds for a table with a BoundedIngestor, for a stateless view of only such tables, for a view of
+// constants, and for a view that is computed when it is read.
 func (g *Graph) ReadableFromSources(name ident.Name) bool {
 	view, ok := g.catalog.Relation(name).(*ast.CreateView)
 	if !ok {
 		return g.BoundedIngestor(name) != nil
+	}
+	if view.Compiled != nil && (view.Compiled.Computed || view.Compiled.HasOnlyConstants()) {
+		return true
 	}
 	if view.Compiled == nil || !g.isStateless(g.catalog.Ref(view)) {
 		return false

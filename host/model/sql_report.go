@@ -55,7 +55,30 @@ func (r *report) checkAccess(reference ast.Reference, target ast.Definition) {
 		r.add(ownedError(target, reference.Span, "written"))
 	case ast.IsPrivate(target):
 		r.add(ownedError(target, reference.Span, "read"))
+	case target.DefKind() == ident.KindRelay:
+		r.all(checkMaintained(r.c.now, target.DefName(), reference.Span))
 	}
+}
+
+// checkMaintained fails if a name is that of a view which is computed when it is read, and so has no changes.
+func checkMaintained(definitions catalog.Catalog, name ident.Name, span fault.Span) fault.Diagnostics {
+	view, _ := definitions.Relation(name).(*ast.CreateView)
+	if view == nil || !ast.IsComputed(view) {
+		return nil
+	}
+	reason, hint := "it is NOT MATERIALIZED", "remove that clause, or follow a maintained view over it"
+	if !view.NotMaterialized {
+		reason, hint = "its query cannot be maintained", "CREATE MATERIALIZED VIEW with the same query shows the obstacle"
+	}
+	d := fault.At(fault.StageCheck, fault.QueryNotStored, span,
+		"VIEW "+string(name)+" has no changes to follow: "+reason+", so it is computed when it is read", hint)
+	d.Related = []ident.Ref{definitions.Ref(view)}
+	return fault.Diagnostics{d}
+}
+
+// CheckMaintained fails if a subscription cannot follow a view, because that is computed when it is read.
+func (g *Graph) CheckMaintained(name ident.Name, span fault.Span) fault.Diagnostics {
+	return checkMaintained(g.catalog, name, span)
 }
 
 // isPartOfFailed reports whether a missing object is the relay or schema of an invalid table or view.

@@ -70,7 +70,7 @@ func compile(base catalog.Catalog, text string) *compilation {
 	}
 	compiler.CompileView = func(v *ast.CreateView, env sql.Environment) (_ *sql.Plan, warnings, errs fault.Diagnostics) {
 		c.plan, warnings, errs = sql.CompileView(v, env)
-		if c.plan != nil {
+		if c.plan != nil && !c.plan.Computed {
 			c.bound = bind.New(plan.NewContext(v.Span), env).View(v, nil).Query
 		}
 		return c.plan, warnings, errs
@@ -166,6 +166,9 @@ func TestStages(t *testing.T) {
 			}
 			if d.Cmd == "definitions" {
 				return c.definitions(true)
+			}
+			if c.plan.Computed {
+				return c.plan.Explain() + c.diagnostics("notice", c.warnings)
 			}
 			return "-- bind\n" + plan.Printer{Written: true}.Query(c.bound) + "-- rules\n" + c.plan.Explain() +
 				"-- stream\n" + c.definitions(false) + c.diagnostics("warning", c.warnings)

@@ -23,6 +23,28 @@ func CompileView(v *ast.CreateView, env Environment) (result *Plan, warnings, er
 func compileView(
 	v *ast.CreateView, env Environment, list []rules.Rule, storedRows func(ident.Name) int64,
 ) (result *Plan, warnings, errs fault.Diagnostics) {
+	if v.NotMaterialized {
+		result, errs = compileComputed(v, env)
+		return result, nil, errs
+	}
+	result, warnings, errs = compileMaintained(v, env, list, storedRows)
+	if len(errs) == 0 || !mayCompute(v, env) {
+		return result, warnings, errs
+	}
+	computed, computedErrs := compileComputed(v, env)
+	switch {
+	case computed != nil:
+		return computed, fault.Diagnostics{computedNotice(v, errs[0])}, nil
+	case v.Query.IsRecursive(): // errs only says that
+		return nil, nil, computedErrs
+	}
+	return nil, nil, errs
+}
+
+// compileMaintained compiles a view to operators that follow the changes of its inputs.
+func compileMaintained(
+	v *ast.CreateView, env Environment, list []rules.Rule, storedRows func(ident.Name) int64,
+) (result *Plan, warnings, errs fault.Diagnostics) {
 	defer plan.Recover(&errs)
 	ctx := plan.NewContext(v.Name.Span)
 	ctx.StoredRows = storedRows
@@ -63,12 +85,7 @@ func (c *viewCompiler) compile(ctx *plan.Context, v *ast.CreateView, env Environ
 	result.Reads = bound.Reads
 	result.Limit = bound.Limit
 	result.Kept = kept
-	if env.Dialect.Postgres && !v.IsUncorrected() {
-		result.Layout.Dialect = ast.RoundingDialect
-		if v.Compiled.HasExactProducts() {
-			result.Layout.Dialect = ast.CorrectedDialect
-		}
-	}
+	result.Layout.Dialect = dialectRules(v, env, result.Layout.Dialect)
 	for _, def := range result.Definitions { // no aggregation follows the added one
 		if kind := def.DefKind(); len(kept.AddedCalls) > 0 && (kind == ident.KindAggregator || kind == ident.KindWindow) {
 			result.Kept.Added = ast.Object{Kind: kind, Name: def.DefName()}
@@ -76,6 +93,17 @@ func (c *viewCompiler) compile(ctx *plan.Context, v *ast.CreateView, env Environ
 	}
 	c.plans[v.DefName()] = result
 	return result
+}
+
+// dialectRules returns the ast.Layout.Dialect of a view. basic is the value for the first rules.
+func dialectRules(v *ast.CreateView, env Environment, basic int) int {
+	switch {
+	case !env.Dialect.Postgres || v.IsUncorrected():
+		return basic
+	case v.Compiled.HasExactProducts():
+		return ast.CorrectedDialect
+	}
+	return ast.RoundingDialect
 }
 
 // compileInput compiles a view that another one reads. Errors point at the reader, and warnings are dropped.

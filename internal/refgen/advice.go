@@ -64,6 +64,7 @@ var generalAdvice = map[fault.Code]string{
 	"row.internal":           "report it as a bug, with the node's log",
 	"session.clock_attached": "keep using the attached clock",
 	"session.violated":       "check that the versions of both peers are compatible",
+	"sql.computed":           "nothing, unless [such a view](../views/computed.md) is too slow or needs an emitter",
 	"sql.history": "use a [source that can be replayed](../../how-to/change-a-view.md#history), " +
 		"or send the rows again",
 	"sql.limit":            "simplify the query to fit the [limits](../sql.md#limits)",

@@ -24,7 +24,7 @@ func (c *conn) writeError(severity string, err error) {
 
 func (c *conn) writeNotice(d fault.Diagnostic) {
 	severity, state := "NOTICE", "00000"
-	if d.Code != "" && d.Code != fault.PointTaken {
+	if d.Code != "" && d.Code != fault.PointTaken && d.Code != fault.SQLComputed {
 		severity, state = "WARNING", sqlstate.OfWarning(d.Code)
 	}
 	d.Located = false // it may refer to a definition that was queued earlier

@@ -14,6 +14,7 @@ const (
 	SQLOwned       Code = "sql.owned"
 	SQLSource      Code = "sql.source"
 	SQLUnbounded   Code = "sql.unbounded"
+	SQLComputed    Code = "sql.computed"
 	SQLHistory     Code = "sql.history"
 	SQLHistoryLost Code = "sql.history_lost"
 	SQLAtLeastOnce Code = "sql.at_least_once"
@@ -44,6 +45,7 @@ func sqlCodes() []Entry {
 		{SQLSource, ClassUser, RetryNever, "The tables or columns of a source could not be inferred.", ""},
 		{SQLUnbounded, ClassUser, RetryNever, "A warning: the state of a view grows without bound.",
 			"group or join by a window, or keep recent rows with WHERE ts > now() - INTERVAL '1' DAY"},
+		{SQLComputed, ClassUser, RetryNever, "A notice: a view cannot be maintained, and is computed when it is read.", ""},
 		{SQLHistory, ClassUser, RetryNever, "A warning: a view does not cover the earlier rows of a table.", ""},
 		{SQLHistoryLost, ClassUser, RetryNever, "A change would discard state that cannot be computed again.",
 			"add ACCEPT LOSS to the statement, or create the new view under another name"},

@@ -103,9 +103,9 @@ func (c *compilation) choosePlan(ref ident.Ref, old, view *ast.CreateView, rebui
 		return rebuilt
 	}
 
-	// A refreshed view has only the rebuild, because its old state is what is wrong.
+	// A refreshed view has only the rebuild, because its old state is what is wrong. A computed view has no state.
 	var kept, partial *Outcome
-	if !isRefreshed {
+	if !isRefreshed && !ast.IsComputed(old) && !rebuilt.Compiled.Computed {
 		if out := c.widenedView(ref, old, view, rebuilt.Compiled.Generation); out != nil {
 			return out
 		}

@@ -29,6 +29,23 @@ func (c *compilation) continueView(ref ident.Ref, old, view *ast.CreateView) (ou
 	return out
 }
 
+// stillComputed returns the new parts of a view that is computed when it is read, before and after the change.
+// Otherwise it returns nil. Such a view has no state, so it keeps its generation. Its readers find out from their own
+// plans whether the change concerns them.
+func (c *compilation) stillComputed(old, view *ast.CreateView) *Outcome {
+	if !ast.IsComputed(old) {
+		return nil
+	}
+	out := c.plan(c.After, view, old.Compiled.Generation, c.hasEarlierRows)
+	if out.Compiled == nil || !out.Compiled.Computed {
+		return nil
+	}
+	if sameQuery(old, view) {
+		out.Warnings = nil
+	}
+	return out
+}
+
 // changedInput returns the reason why the rows that a view has counted are outdated, or "". It ignores
 // the new generations of some views.
 func (c *compilation) changedInput(ref ident.Ref, old *ast.CreateView, ignored []ast.Object) string {
@@ -73,6 +90,9 @@ func (c *compilation) sameGeneration(ref ident.Ref, old, view *ast.CreateView) *
 	next := c.plan(c.After, view, compiled.Generation, replayed)
 	// The private ingestors of two tables can differ in nothing but their sources, so the names must agree.
 	if next.Compiled == nil || !slices.Equal(c.Before.InputNames(old), c.After.InputNames(view)) {
+		return nil
+	}
+	if compiled.Computed || next.Compiled.Computed { // its parts do not show what it computes
 		return nil
 	}
 	computation := c.computation(next.Parts)

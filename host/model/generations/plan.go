@@ -88,7 +88,7 @@ func (c *compilation) planFrom(
 	}
 	compiled := &ast.Compiled{
 		Generation: generation, Updating: plan.Updating, Key: plan.Key, Dates: plan.Dates,
-		PreAggregated: plan.PreAggregated, Layout: plan.Layout,
+		PreAggregated: plan.PreAggregated, Layout: plan.Layout, Computed: plan.Computed,
 	}
 	out := &Outcome{
 		Compiled: compiled, Parts: sqlparts.OwnedBy(view, plan.Definitions), Warnings: warnings, Explain: plan.Explain,

@@ -100,6 +100,9 @@ func (c *compilation) compileView(ref ident.Ref, view *ast.CreateView) *Outcome 
 		c.noteExpiredRows(view, out)
 		return out
 	}
+	if out := c.stillComputed(old, view); out != nil {
+		return out
+	}
 	if c.planner.refreshed[ref] {
 		return c.nextGeneration(ref, old, withProductsOf(old, asWritten(view)), "it is refreshed")
 	}

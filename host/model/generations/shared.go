@@ -83,7 +83,13 @@ func (c *compilation) plansAlike(old, view *ast.CreateView) bool {
 func (c *compilation) planText(
 	definitions catalog.Catalog, view *ast.CreateView, generation int, wantsReplay func(ident.Ref) bool,
 ) map[ident.Ref]string {
-	parts := c.plan(definitions, view, generation, wantsReplay).Parts
+	out := c.plan(definitions, view, generation, wantsReplay)
+	parts := out.Parts
+	if out.Compiled != nil && out.Compiled.Computed { // its parts have only its columns
+		texts := c.computation(parts)
+		texts[c.After.Ref(view)] = out.Explain()
+		return texts
+	}
 	for _, part := range parts {
 		if operator := sqlparts.FeedReadBy(definitions, part); operator != nil {
 			ast.ProcessorOf(part).Inputs.From[0].Relay.Name = ast.OwnerOf(operator).Name

@@ -140,7 +140,7 @@ type Watermark struct {
 }
 
 // CreateView is `CREATE [OR REPLACE] [MATERIALIZED] VIEW name [PARALLELISM n] [PRIMARY KEY (Key)]
-// [ON MESSAGE ERROR policy] [ACCEPT LOSS] AS Query`.
+// [ON MESSAGE ERROR policy] [NOT MATERIALIZED] [ACCEPT LOSS] AS Query`.
 type CreateView struct {
 	Create
 	Materialized bool
@@ -149,9 +149,16 @@ type CreateView struct {
 	Query        *Query
 	// OnError is as in CreateTable.
 	OnError *MessagePolicy `shape:"omitzero"`
+	// NotMaterialized asks for Compiled.Computed. It excludes Materialized and HasStorageClause.
+	NotMaterialized bool `shape:"omitzero"`
 	// OrReplace and AcceptLoss belong to the request. They are printed, so they must be cleared before
 	// the definition is stored.
 	OrReplace, AcceptLoss bool `shape:"-"`
+}
+
+// HasStorageClause reports whether the view has a clause that applies only to a maintained view.
+func (v *CreateView) HasStorageClause() bool {
+	return len(v.Key) > 0 || v.Retention != nil || v.OnError != nil || v.Parallelism.Count() > 1
 }
 
 // ReplaceCommand returns the first words of a statement that changes only the view's query. Without

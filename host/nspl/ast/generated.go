@@ -3,6 +3,7 @@
 package ast
 
 import (
+	"slices"
 	"time"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
@@ -96,10 +97,33 @@ type Compiled struct {
 	// Updating reports whether a view can retract rows. Key then lists the fields that identify a row.
 	Updating bool         `json:"updating,omitempty"`
 	Key      []ident.Name `json:"key,omitempty"`
+	// Computed is set for a view that is not maintained, but computed when it is read: either it is declared NOT
+	// MATERIALIZED, or its query cannot follow changes. For example:
+	//
+	//	CREATE VIEW ages AS SELECT id, now() - opened AS age FROM tickets
+	//
+	// It has no operators and no state, only a schema and an idle relay. Each query or view that reads it
+	// contains a copy of its query, so all its inputs must store their rows or be computed too. It has no
+	// changes to send to an emitter or a subscription.
+	Computed bool `json:"computed,omitempty"`
 	// Dates lists the fields of a view that are a DATE in SQL.
 	Dates []ident.Name `json:"dates,omitempty"`
 	// Layout is nil if the relay was compiled by a release that did not record it.
 	Layout *Layout `json:"layout,omitempty"`
+}
+
+// HasOnlyConstants reports whether all rows of a view come from VALUES and the like, in its own query or in those
+// of other views that store no rows.
+func (c *Compiled) HasOnlyConstants() bool {
+	isStream := func(used Object) bool {
+		return used.Kind == ident.KindTable || used.Kind == ident.KindRelay || used.Kind == ident.KindFunction
+	}
+	return c.Layout != nil && c.Layout.Constant && len(c.Shared) == 0 && !slices.ContainsFunc(c.Uses, isStream)
+}
+
+// IsComputed reports whether def, which may be nil, is a view that is computed when it is read.
+func IsComputed(def Definition) bool {
+	return def != nil && def.Head().Compiled != nil && def.Head().Compiled.Computed
 }
 
 // Feed describes the route on which an operator sends its stored rows, and then their changes, to views. Its

@@ -117,6 +117,22 @@ func (q *Query) ReadsNamed(clause []NamedQuery, index int) bool {
 	})
 }
 
+// IsRecursive reports whether q begins with a WITH RECURSIVE clause in which a query reads itself.
+func (q *Query) IsRecursive() bool {
+	return slices.ContainsFunc(q.With, func(named NamedQuery) bool { return named.Recursive })
+}
+
+// RecursiveTerms splits the query with an index in a WITH RECURSIVE clause. ok is false unless it has the form
+// `seed UNION [ALL] step`, where seed does not read it.
+func RecursiveTerms(clause []NamedQuery, index int) (seed, step Query, ok bool) {
+	seed, step = *clause[index].Query, *clause[index].Query
+	last := len(seed.Selects) - 1
+	operator := seed.Selects[last].Operator
+	seed.Selects, step.Selects = seed.Selects[:last], step.Selects[last:]
+	isUnion := operator.Keyword == "UNION" && !operator.ByName
+	return seed, step, isUnion && seed.OrderBy == nil && !seed.Limited() && !seed.ReadsNamed(clause, index)
+}
+
 // PublicSchema is the namespace that every database has.
 const PublicSchema = "public"
 

@@ -30,9 +30,17 @@ func (p *parser) view(materialized bool) *ast.CreateView {
 	p.optionalRetention(&s.Create)
 	s.OnError = p.sqlMessagePolicy(false)
 	p.optionalRetention(&s.Create)
+	at := p.tok.Span
+	s.NotMaterialized = !materialized && p.accept("NOT MATERIALIZED")
+	if s.NotMaterialized && s.HasStorageClause() {
+		p.unsupportedAt(at, "NOT MATERIALIZED with PARALLELISM, PRIMARY KEY, RETENTION or ON MESSAGE ERROR",
+			"remove those clauses; such a view stores no rows and runs no operators")
+	}
 	s.AcceptLoss = p.accept("ACCEPT LOSS")
 	p.expect("AS")
+	p.sql.inPlainView = !materialized
 	s.Query = p.outermostQuery()
+	p.sql.inPlainView = false
 	if materialized {
 		p.withData()
 	}

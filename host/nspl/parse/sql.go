@@ -57,6 +57,8 @@ type sqlState struct {
 	parameters  int
 	// inWrite is set in INSERT, UPDATE and DELETE, where RETURNING is no alias.
 	inWrite bool
+	// inPlainView is set in the query of a view that is not MATERIALIZED, and so may be recursive.
+	inPlainView bool
 }
 
 var sqlReserved = wordSet(ast.SQLReservedWords)

@@ -82,7 +82,7 @@ func (p *parser) withClause() (with []ast.NamedQuery) {
 		with[i].ReadsLater = recursive && slices.ContainsFunc(named.Query.Tables(), func(item *ast.FromItem) bool {
 			return slices.ContainsFunc(with[i+1:], func(later ast.NamedQuery) bool { return later.Name.Text == item.Name.Text })
 		})
-		if with[i].Recursive && !p.sql.interactive {
+		if with[i].Recursive && !p.sql.interactive && !p.sql.inPlainView {
 			p.unsupportedAt(named.Name.Span, "WITH RECURSIVE", "write one join for each level, or generate rows with range")
 		}
 	}

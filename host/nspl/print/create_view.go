@@ -72,6 +72,9 @@ func (p *printer) createView(s *ast.CreateView) {
 	if s.OnError != nil {
 		head += " " + sqlMessagePolicy(s.OnError)
 	}
+	if s.NotMaterialized {
+		head += " NOT MATERIALIZED"
+	}
 	if s.AcceptLoss {
 		head += " ACCEPT LOSS"
 	}

@@ -107,6 +107,9 @@ func View(graph *model.Graph, view *ast.CreateView, parts []Part, around Surroun
 		pair{"conflicts", uint64(max(state.Conflicts, 0))},
 		pair{"detail", optional(cmp.Or(details...))},
 	)
+	if compiled.Computed {
+		lines = append(lines, pair{"computed", "when it is read"})
+	}
 	if around.Outdated != "" {
 		lines = append(lines, pair{"outdated", around.Outdated})
 	}

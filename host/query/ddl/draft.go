@@ -196,7 +196,10 @@ func (d *Draft) canExpand(view *ast.CreateView) bool {
 		isStream := used.Kind == ident.KindTable && ast.AsKeyedTable(d.Catalog.Relation(used.Name)) == nil
 		return isStream || used.Kind == ident.KindRelay || used.Kind == ident.KindFunction
 	}
-	return len(view.Key) == 0 && !ast.IsLetters(view) && !slices.ContainsFunc(view.References(), storesNoRows)
+	if len(view.Key) > 0 || ast.IsLetters(view) {
+		return false
+	}
+	return !slices.ContainsFunc(view.References(), storesNoRows)
 }
 
 // hasOutdatedReaders reports whether the readers of a rebuilt view may still have its previous rows.

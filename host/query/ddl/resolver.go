@@ -261,7 +261,7 @@ func (r *Resolver) bind(name ident.Name, inFrom bool) (Binding, error) {
 		return Binding{}, UnstagedError{def}
 	case *ast.CreateView:
 		isReadable := r.isCurrent(name) && r.Draft.Catalog.ResultTable(name) != nil // a view of constants stores nothing
-		if inFrom && !isReadable && r.Draft.canExpand(def) {
+		if inFrom && !isReadable && r.Draft.canExpand(def) && !def.Query.IsRecursive() {
 			return r.expand(def)
 		}
 		if stored == nil {

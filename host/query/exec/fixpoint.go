@@ -61,7 +61,7 @@ func (f *fixpoint) advance(ctx context.Context) error {
 	term := f.step
 	if !f.started {
 		term, f.started = f.seed, true
-	} else if f.latest == len(f.batches) {
+	} else if term == nil || f.latest == len(f.batches) {
 		return nil
 	}
 	rows, err := term.newRun(roundSnapshot{f.run.snapshot, f, f.latest, len(f.batches)}, f.run.arguments)

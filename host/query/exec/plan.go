@@ -149,8 +149,9 @@ func (e *Executor) compile(r request) (_ *Plan, explain sqlapi.Explainer, err er
 	for i, value := range r.values {
 		parameters[i].Value = value
 	}
+	var viewFailure error
 	env.AdHoc = &sqlapi.AdHoc{
-		Domain: graph.Domain, Parameters: parameters, Relation: p.relationFinder(graph, options, r.subscription),
+		Domain: graph.Domain, Parameters: parameters, Relation: p.relationFinder(graph, options, r.subscription, &viewFailure),
 		Postgres: options.Postgres, ForWrite: options.ForWrite, Subscription: r.subscription, Shielded: options.Shielded,
 		NumericText: options.Postgres && !options.ForWrite && !r.subscription && !r.partial,
 		ParseLiteral: func(t types.Type, text string) (int, error) {
@@ -172,6 +173,9 @@ func (e *Executor) compile(r request) (_ *Plan, explain sqlapi.Explainer, err er
 
 	var faults fault.Diagnostics
 	p.compiled, explain, faults = sql.CompileAdHoc(r.query, env)
+	if viewFailure != nil {
+		return nil, nil, viewFailure
+	}
 	if len(faults) == 0 {
 		faults = p.planStages(graph)
 	}
@@ -228,9 +232,10 @@ func declaredParameters(q *ast.Query, options Options) []sqlapi.Parameter {
 	return parameters
 }
 
-// relationFinder returns sqlapi.AdHoc.Relation, which adds to p.relations.
+// relationFinder returns sqlapi.AdHoc.Relation, which adds to p.relations. If a recursive view does not compile, it
+// sets *failure.
 func (p *Plan) relationFinder(
-	graph *model.Graph, options Options, subscription bool,
+	graph *model.Graph, options Options, subscription bool, failure *error,
 ) func(ident.Name) *sqlapi.Relation {
 	known := map[ident.Name]*sqlapi.Relation{}
 	for name, fields := range options.Inputs {
@@ -245,8 +250,13 @@ func (p *Plan) relationFinder(
 			return known[name]
 		}
 		known[name] = p.executor.cache.storedRelation(graph, name)
+		view, _ := graph.Catalog().Relation(name).(*ast.CreateView)
 		switch {
 		case known[name] != nil:
+		case view != nil && view.Query != nil && view.Query.IsRecursive() && !subscription:
+			relation, err := p.planRecursiveView(graph, view, options)
+			known[name], *failure = relation, cmp.Or(*failure, err)
+			return relation
 		case subscription && graph.Relay(name) != nil:
 			known[name] = &sqlapi.Relation{Schema: graph.Relay(name).Schema}
 		case graph.ReadableFromSources(name):

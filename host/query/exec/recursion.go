@@ -11,6 +11,8 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/model/astutil"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/query"
 	"github.com/nervix-go/nervix/host/sql/sqlapi"
@@ -19,6 +21,9 @@ import (
 // A recursion is a query of WITH RECURSIVE, which has the form `seed UNION [ALL] step`. The two terms
 // are plans of their own. To the compiler, the name of the query is a supplied input: in step it has
 // the rows of the previous round, and elsewhere those of all rounds.
+//
+// Only the outermost query of a plan can be recursive, so a recursive view cannot be inlined. It is an input
+// too, whose seed is the view's whole query and whose step is nil.
 type recursion struct {
 	input      ident.Name
 	seed, step *Plan
@@ -53,17 +58,13 @@ func (p *Plan) planRecursion(r *request, index int) (err error) {
 		named.Recursive = false
 		return nil
 	}
-	seed, step := *named.Query, *named.Query
-	last := len(seed.Selects) - 1
-	operator := seed.Selects[last].Operator
-	seed.Selects, step.Selects = seed.Selects[:last], step.Selects[last:]
-	if operator.Keyword != "UNION" || operator.ByName || seed.OrderBy != nil || seed.Limited() ||
-		seed.ReadsNamed(r.query.With, index) {
+	seed, step, ok := ast.RecursiveTerms(r.query.With, index)
+	if !ok {
 		return errorAt(named.Name.Span, fault.SQLUnsupported, "this form of WITH RECURSIVE is not supported", recursionHint)
 	}
 
 	// The seed decides the columns of the input.
-	c := &recursion{input: ident.Name("recursive query " + strconv.Itoa(index+1)), distinct: !operator.All}
+	c := &recursion{input: ident.Name("recursive query " + strconv.Itoa(index+1)), distinct: !step.Selects[0].Operator.All}
 	p.recursions[c.input] = c
 	c.seed, err = p.planTerm(r, index, selectAll(&ast.FromItem{Node: seed.Node, Query: &seed}))
 	if err != nil {
@@ -95,7 +96,7 @@ func selectAll(from *ast.FromItem) *ast.Query {
 // planTerm compiles a query that sees the first named queries of r. It adds the types that it infers
 // for parameters to r.
 func (p *Plan) planTerm(r *request, visible int, q *ast.Query) (*Plan, error) {
-	q.With, q.Text, q.Zone = r.query.With[:visible], r.query.Text, r.query.Zone
+	q.With, q.Text, q.Zone, q.OfView = r.query.With[:visible], r.query.Text, r.query.Zone, r.query.OfView
 	options := r.Options
 	options.CacheKey = ""
 	term, err := p.executor.prepare(request{Options: options, graph: r.graph, query: q, partial: true})
@@ -103,8 +104,41 @@ func (p *Plan) planTerm(r *request, visible int, q *ast.Query) (*Plan, error) {
 		return nil, err
 	}
 	r.Declared = term.parameters
-	p.addRelations(term.relations...)
+	p.dependOn(term)
 	return term, nil
+}
+
+// dependOn records what a plan that p runs has read.
+func (p *Plan) dependOn(term *Plan) {
+	p.addRelations(term.relations...)
+	if term.system != nil {
+		p.system = term.system
+	}
+}
+
+// planRecursiveView adds a view to p.recursions, and describes the input that stands for it.
+func (p *Plan) planRecursiveView(graph *model.Graph, view *ast.CreateView, options Options) (*sqlapi.Relation, error) {
+	q := astutil.CloneWithoutSpans(view.StoredQuery())
+	q.OfView = true
+	options = Options{
+		Dialect:  sqlapi.Dialect{Postgres: options.Dialect.Postgres}, // the view does not have the zone of its reader
+		ForWrite: options.ForWrite, Shielded: options.Shielded, System: options.System,
+	}
+	term, err := p.executor.prepare(request{Options: options, graph: graph, query: q, partial: true})
+	if err != nil {
+		return nil, err
+	}
+	p.dependOn(term)
+	if p.recursions == nil {
+		p.recursions = map[ident.Name]*recursion{}
+	}
+	name := view.DefName()
+	p.recursions[name] = &recursion{input: name, seed: term}
+	fields := slices.Clone(term.schema.Fields())
+	for i, declared := range graph.Relay(name).Schema.Fields() {
+		fields[i].ExternalName = declared.External()
+	}
+	return &sqlapi.Relation{Schema: types.NewSchema(name, fields), Supplied: true, Layout: term.compiled.Layout}, nil
 }
 
 // convertedColumns selects the columns of the step with the types of the seed.

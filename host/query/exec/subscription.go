@@ -44,6 +44,11 @@ func (e *Executor) PrepareSubscription(graph *model.Graph, s *ast.Subscribe, opt
 		return nil, err
 	}
 	root := p.compiled.Root
+	if root.Inputs[0].Kind == sqlapi.StageScan {
+		if faults := graph.CheckMaintained(root.Inputs[0].Scan.Name, s.Relation.Span); faults != nil {
+			return nil, compileError(faults)
+		}
+	}
 	if root.Where != nil || root.Inputs[0].Kind != sqlapi.StageScan {
 		return nil, compileError(fault.Diagnostics{fault.At(fault.StageCheck, fault.SQLUnsupported, s.Span,
 			"the condition of a subscription cannot have a subquery",

@@ -45,7 +45,11 @@ func (b *Binder) currentSetting(args []*ast.SQLExpr) *plan.Expr {
 	if len(args) == 0 || len(args) > 2 || args[0].Kind != ast.SQLString || len(args) == 2 && args[1].Kind != ast.SQLBool {
 		b.RejectInPostgres("this call of current_setting", "write current_setting('name') or current_setting('name', true)")
 	}
-	value, err := b.env.AdHoc.Session().Setting(args[0].Text)
+	setting := b.env.AdHoc.Session().Setting
+	if setting == nil {
+		return plan.Null(plan.TypeOf(types.String))
+	}
+	value, err := setting(args[0].Text)
 	if err == nil {
 		return plan.String(value)
 	}

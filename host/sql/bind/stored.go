@@ -245,7 +245,7 @@ func (b *Binder) readView(v *ast.CreateView) *scope {
 		return b.scanRelay(shared)
 	}
 	compiled := cmp.Or(v.Compiled, &ast.Compiled{})
-	if compiled.Updating || compiled.Layout == nil && b.compileView == nil {
+	if compiled.Updating || compiled.Computed || compiled.Layout == nil && b.compileView == nil {
 		return b.inlineView(v)
 	}
 	known := &sqlapi.Plan{Layout: compiled.Layout}

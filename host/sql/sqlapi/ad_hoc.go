@@ -42,7 +42,8 @@ type AdHoc struct {
 
 // Session has the results of current_user, current_database() and pg_backend_pid().
 type Session struct {
-	// Setting returns the value of a run-time parameter, or an error if there is none.
+	// Setting returns the value of a run-time parameter, or an error if there is none. It is nil if the query
+	// is only checked.
 	Setting func(name string) (string, error)
 
 	// Role is the user, unless SET ROLE has chosen another.
@@ -102,8 +103,8 @@ type Relation struct {
 	Indexes [][]int
 	// Supplied means that the caller has the rows, and can apply no conditions to them.
 	Supplied bool
-	// FromSource is set for a supplied table whose rows are read from its source, and for a view of
-	// such tables, which is replaced by its query.
+	// FromSource is set for a supplied table whose rows are read from its source, and for a view
+	// that stores no rows, which is replaced by its query.
 	FromSource bool
 	// Layout has the logical types of a supplied relation. It may be nil.
 	Layout *ast.Layout

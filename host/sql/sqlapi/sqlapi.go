@@ -80,6 +80,8 @@ type Plan struct {
 	// Updating reports whether the view can retract rows. Key then lists the fields that identify a row.
 	Updating bool
 	Key      []ident.Name
+	// Computed is ast.Compiled.Computed.
+	Computed bool
 	// Hashed is ast.Compiled.Hashed.
 	Hashed []ident.Name
 	// Order is that of the rows, if Environment.Sorted is set.

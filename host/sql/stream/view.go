@@ -210,3 +210,15 @@ func (g *generator) resultTable(s *stream, fields []plan.Field, q *plan.Query) {
 
 // opField is the first field of an updating table or view.
 var opField = plan.Field{Name: ast.OpField, Type: plan.TypeOf(types.String)}
+
+// ComputedView generates the definitions of a view that is computed when it is read: a schema with its columns, and
+// a relay that no operator writes or reads.
+func ComputedView(ctx *plan.Context, env sqlapi.Environment, v *ast.CreateView, q *plan.Query) *sqlapi.Plan {
+	g := newGenerator(ctx, env, v.DefName())
+	fields := g.outputFields(q)
+	g.schema(g.name, fields, false)
+	g.relay(g.name, g.name, "")
+	g.result.Layout = plan.NewLayout(fields)
+	g.result.Computed = true
+	return &g.result
+}

@@ -41,18 +41,20 @@ var shieldedProgram = []string{
 	"CREATE VIEW ranked AS SELECT id, city FROM staff ORDER BY note LIMIT 5",
 	"CREATE VIEW broken AS SELECT id, city, CAST(note AS bigint) AS note FROM staff",
 	"CREATE VIEW lettered ON MESSAGE ERROR SEND TO letters AS SELECT id, city, CAST(note AS bigint) AS note FROM staff",
+	"CREATE VIEW inlined NOT MATERIALIZED AS SELECT id, city, note FROM staff WHERE lower(city) = 'oslo'",
+	"CREATE VIEW timed AS SELECT id, city, CAST(note AS bigint) AS note, now() AS at FROM staff",
 	"CREATE VIEW hidden AS SELECT id, city, note FROM staff",
 	"CREATE TABLE filed (id bigint, city text, note text) FROM FILE 'filed.ndjson' DECODE JSON",
 	"CREATE VIEW open_filed AS SELECT id, city, note FROM filed WHERE city = 'Oslo'",
 	"INSERT INTO staff VALUES (1, 'Oslo', '7'), (2, 'Rome', '{m}')",
 	"INSERT INTO inbox VALUES (1, 'Oslo', '7'), (2, 'Rome', '{m}')",
-	"GRANT SELECT ON open_staff, open_inbox, open_filed, by_note, ranked, broken, lettered TO {u}",
+	"GRANT SELECT ON open_staff, open_inbox, open_filed, by_note, ranked, broken, lettered, inlined, timed TO {u}",
 	"GRANT INSERT, UPDATE ON inbox TO {u}",
 }
 
 var (
 	relations = strings.Fields(`staff inbox open_staff open_inbox by_note ranked broken lettered hidden letters labels
-		filed open_filed public.staff "staff" nervix.relations pg_stat_activity pg_views`)
+		inlined timed filed open_filed public.staff "staff" nervix.relations pg_stat_activity pg_views`)
 	expressions = []string{
 		"*", "r", "note", "_sort1", "CAST(note AS bigint)", "(SELECT max(note) FROM staff)", "(SELECT min(note) FROM inbox)",
 		"lookup_hash_map('labels', 1, 'label')", "CAST(lookup_hash_map('labels', 1, 'label') AS bigint)",

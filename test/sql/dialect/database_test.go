@@ -93,7 +93,7 @@ func TestAdditionsToDuckDBDialect(t *testing.T) {
 	const endless = "WITH RECURSIVE r(s) AS (SELECT repeat('x', %d) UNION ALL FROM r) SELECT count(*) FROM r"
 	conn.ExpectError(fmt.Sprintf(endless, 100_000), "53200")
 	conn.ExpectError("SET statement_timeout = 1; "+fmt.Sprintf(endless, 1), "57014")
-	conn.ExpectError("CREATE VIEW v AS "+fmt.Sprintf(endless, 1), "0A000")
+	conn.ExpectError("CREATE MATERIALIZED VIEW v AS "+fmt.Sprintf(endless, 1), "0A000")
 }
 
 func TestHintForCalendarDaysInAZone(t *testing.T) {

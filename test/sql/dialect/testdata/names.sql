@@ -53,5 +53,6 @@ INSERT INTO terms VALUES (1, '1 mon'), (2, '30 days')
 SELECT (SELECT max(date '2024-02-01' + t.p + u.p * 0) FROM terms u) FROM terms t ORDER BY id
 UPDATE terms SET p = '720 hours' WHERE id = 2
 SELECT * FROM keyed ORDER BY id
-!CREATE VIEW keyless AS SELECT p FROM terms
+!CREATE MATERIALIZED VIEW keyless AS SELECT p FROM terms
+CREATE VIEW keyless AS SELECT p FROM terms; SELECT * FROM keyless ORDER BY p::text
 CREATE VIEW elapsed AS SELECT z - timestamptz '2020-01-01' AS p FROM times
