@@ -7,19 +7,30 @@ package report
 import (
 	"fmt"
 	"strings"
+	"sync"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 )
 
 // Source is the NSPL text that diagnostics refer to.
 type Source struct {
-	text    string
-	secrets []fault.Span
+	text string
+	// findSecrets caches secretSpans. It is nil in the zero value.
+	findSecrets func() []fault.Span
 }
 
-// NewSource scans text once for secrets, so that any number of diagnostics can be rendered. The
-// text need not be valid NSPL.
-func NewSource(text string) Source { return Source{text, secretSpans(text)} }
+// NewSource returns a Source that can render any number of diagnostics. The first one scans text for
+// secrets. The text need not be valid NSPL.
+func NewSource(text string) Source {
+	return Source{text, sync.OnceValue(func() []fault.Span { return secretSpans(text) })}
+}
+
+func (s Source) secrets() []fault.Span {
+	if s.findSecrets == nil {
+		return nil
+	}
+	return s.findSecrets()
+}
 
 // Render formats a diagnostic with its source line and a caret. It omits the line if that may
 // contain a password.

@@ -150,7 +150,7 @@ func (s Source) hides(offset int) bool {
 	if addressPassword.MatchString(line) || secretKey.MatchString(comment.FindString(line)) {
 		return true
 	}
-	for _, span := range s.secrets {
+	for _, span := range s.secrets() {
 		if span.Offset <= end && start <= span.End() {
 			return true
 		}
@@ -168,7 +168,7 @@ func (s Source) Message(d fault.Diagnostic) string {
 	if addressPassword.MatchString(token) {
 		return strings.ReplaceAll(d.Message, strings.Trim(token, `'"`), "<masked>")
 	}
-	for _, span := range s.secrets {
+	for _, span := range s.secrets() {
 		if span.Offset < d.Span.Offset && d.Span.End() <= span.End() {
 			return strings.Replace(d.Message, "found `"+token+"`", "found something else", 1)
 		}

@@ -33,7 +33,7 @@ func compileComputed(v *ast.CreateView, env Environment) (result *Plan, errs fau
 	return result, nil
 }
 
-// computedNotice tells why a view is computed. obstacle is the error of its attempt to be maintained.
+// computedNotice returns the reason why a view is computed. obstacle is the error of its attempt to be maintained.
 func computedNotice(v *ast.CreateView, obstacle fault.Diagnostic) fault.Diagnostic {
 	return fault.At(fault.StagePlan, fault.SQLComputed, obstacle.Span,
 		"VIEW "+string(v.DefName())+" stores no rows and is computed when it is read: "+obstacle.Message,

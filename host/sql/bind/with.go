@@ -27,7 +27,8 @@ func (b *Binder) declare(q *ast.Query, around enclosing) enclosing {
 		b.Spend()
 		if named.Recursive { // the executor of ad-hoc queries has replaced those that it supports
 			b.FailAt(named.Name.Span, fault.SQLUnsupported, "WITH RECURSIVE is not supported here",
-				"it can only begin an ad-hoc statement or a plain view over stored rows; elsewhere, write one join for each level")
+				"it can only begin an ad-hoc statement or a plain view over stored rows; "+
+					"elsewhere, write one join for each level")
 		}
 		if named.ReadsLater && b.Dialect.PostgresNames() {
 			b.FailAt(named.Name.Span, fault.SQLUnsupported, "a query of WITH RECURSIVE cannot read a later one",
