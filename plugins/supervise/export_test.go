@@ -45,3 +45,9 @@ func LongDump(o Options) Options {
 	o.dumpGrace = time.Minute
 	return o
 }
+
+// FailingPings makes a host take every connector that it pings for hung.
+func FailingPings(o Options) Options {
+	o.pingEvery, o.pingTimeout = time.Microsecond, time.Nanosecond
+	return o
+}

@@ -3,7 +3,9 @@
 package supervise
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 
 	"google.golang.org/grpc/status"
@@ -30,7 +32,9 @@ func (p *process) launch() {
 		p.post(occurrence{e: evStarted, link: l})
 
 		life, end := context.WithCancel(context.Background())
-		p.workers.Go(func() { p.ping(life, l) })
+		if !l.debugged {
+			p.workers.Go(func() { p.ping(life, l) })
+		}
 		if p.options.MemoryLimit > 0 && l.running.PID() != 0 {
 			p.workers.Go(func() { p.watchMemory(life, l) })
 		}
@@ -49,11 +53,7 @@ func (p *process) start(ctx context.Context, deadline osclock.Deadline) (*link, 
 	if p.options.MemoryLimit > 0 {
 		c = withHeapLimit(c, p.options.MemoryLimit)
 	}
-	launcher := p.options.Launcher
-	if c.Launcher != nil {
-		launcher = c.Launcher
-	}
-	r, err := launcher.Launch(ctx, c)
+	r, err := p.attachOrLaunch(ctx, c)
 	if err != nil {
 		if deadline.Left() <= 0 && fault.CodeOf(err) == fault.PluginStart {
 			err = p.timeoutFault(c, saidBefore(err))
@@ -76,6 +76,21 @@ func (p *process) start(ctx context.Context, deadline osclock.Deadline) (*link, 
 		return nil, configureFault(c, r, err)
 	}
 	return l, nil
+}
+
+// attachOrLaunch prefers a debuggee that waits in the connector directory to a new process.
+func (p *process) attachOrLaunch(ctx context.Context, c Installed) (Running, error) {
+	if p.options.Directory != "" && c.DescriptorPath != "" {
+		d, err := attachDebuggee(ctx, p.options.Directory, p.kind)
+		if err == nil {
+			p.log.Warn("attached to a connector that was started by hand; its calls have no timeouts", "pid", d.pid)
+			return d, nil
+		}
+		if !errors.Is(err, errNoDebuggee) {
+			p.log.Warn("cannot attach to the waiting connector; starting the installed one", "error", err)
+		}
+	}
+	return cmp.Or(c.Launcher, p.options.Launcher).Launch(ctx, c)
 }
 
 // bury waits for the end of an incarnation and of its reading goroutine.

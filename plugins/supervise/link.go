@@ -33,6 +33,8 @@ type link struct {
 
 	sinkControl bool // the connector takes cancel and commit frames
 
+	debugged bool // running is a debuggee
+
 	done chan struct{} // the reading goroutine ended; no frame follows
 
 	mu struct {
@@ -88,7 +90,16 @@ func (f frame) release() {
 func newLink(r Running, maxBody int, cut func(string)) *link {
 	l := &link{running: r, control: r.Control(), conn: wire.New(r.Data(), maxBody), cut: cut, done: make(chan struct{})}
 	l.mu.channels = make(map[uint32]*inbound)
+	_, l.debugged = r.(*debuggee)
 	return l
+}
+
+// callContext bounds a control call by callTimeout, unless a debugger may have stopped the connector.
+func (l *link) callContext(parent context.Context) (context.Context, context.CancelFunc) {
+	if l.debugged {
+		return context.WithCancel(parent)
+	}
+	return osclock.WithTimeout(parent, callTimeout)
 }
 
 // open makes a channel and gives its number.

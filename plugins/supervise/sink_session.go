@@ -117,7 +117,7 @@ func (s *sinkSession) run() { s.loop(s.handle, s.open, s.late) }
 // late handles the timeout of an attempt. It kills the process only if cancelling has not helped, or
 // if the connector is too old to be told.
 func (s *sinkSession) late() {
-	if s.pending && !s.cancel() {
+	if s.pending && !s.link.debugged && !s.cancel() {
 		s.link.cut(fmt.Sprintf("%s: no response to a write within %v", s.plan.Emitter, s.timeout))
 	}
 }
@@ -233,7 +233,7 @@ func (s *sinkSession) open() (ended bool) {
 		s.tell(connector.Failed, why)
 		return false
 	}
-	ctx, cancel := osclock.WithTimeout(s.life, callTimeout)
+	ctx, cancel := s.link.callContext(s.life)
 	defer cancel()
 	l := s.link
 	s.body.lines = l.terms.Sink.Lines && s.body.plain()

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"math"
 
-	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/operator/connector"
 	"github.com/nervix-go/nervix/plugins/descriptor"
@@ -162,7 +161,7 @@ func (s *sourceSession) open() (ended bool) {
 	if l.over() {
 		return false // noteDown follows; another call would only count as another attempt
 	}
-	ctx, cancel := osclock.WithTimeout(s.life, callTimeout)
+	ctx, cancel := s.link.callContext(s.life)
 	defer cancel()
 	in := &inbound{source: true, deliver: s.deliver}
 	channel := l.open(in)
@@ -293,7 +292,7 @@ func (s *sourceSession) reject(epoch uint64, position []byte) {
 	if epoch != s.epoch || s.channel == 0 {
 		return // the source redelivers the record without a request
 	}
-	ctx, cancel := osclock.WithTimeout(s.life, callTimeout)
+	ctx, cancel := s.link.callContext(s.life)
 	defer cancel()
 	s.link.expectAgain(s.channel)
 	_, err := s.link.control.Reject(ctx, &pluginv1.RejectRequest{Channel: s.channel, Position: position})
