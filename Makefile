@@ -228,7 +228,7 @@ kit-test:
 	cd wasm/guest/rust && CARGO_TARGET_DIR=$(abspath $(BIN))/cargo cargo test --quiet --offline
 
 # Lints shell scripts, and lints and type-checks Python, except the listed ones, which predate this check.
-SCRIPTS = $(filter-out $(file < tools/unlinted-scripts.txt),$(shell git ls-files '*.sh' '*.py' ':!capi/python'))
+SCRIPTS = $(filter-out $(file < tools/unlinted-scripts.txt),$(shell git ls-files '*.sh' '*.py' ':!capi/python' ':!plugins/python'))
 .PHONY: lint-scripts
 lint-scripts:
 	shellcheck .ci/run $(filter %.sh,$(SCRIPTS))
