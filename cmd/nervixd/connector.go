@@ -75,8 +75,8 @@ Exit codes:
 		"(default: the client's root if absolute, else the working directory)")
 	f.StringVar(&o.secrets, "secrets", "secrets", "directory with one file for each {{ secret.NAME }}")
 	f.DurationVar(&o.timeout, "timeout", 30*time.Second, "how long each check may take")
-	parent := &cobra.Command{Use: "connector", Short: "Check connector programs", RunE: noCommand}
-	parent.AddCommand(c)
+	parent := &cobra.Command{Use: "connector", Short: "Create and check connectors", RunE: noCommand}
+	parent.AddCommand(connectorInitCommand(), c)
 	return parent
 }
 

@@ -7,8 +7,8 @@
 //		sdk.Serve(sdk.Connector{Descriptor: descriptor, Source: func() sdk.Source { return &mySource{} }})
 //	}
 //
-// When run with --descriptor, the program prints its descriptor file. Otherwise it must be started
-// by nervixd, called the host here, and talks to it over the plugin protocol.
+// "nervixd connector init" creates such a program. It is started by nervixd, called the host here, and
+// talks to it over the plugin protocol.
 //
 // The SDK handles the handshake, batching, flow control, epochs, the order of redeliveries and
 // logging. It also kills the process and its children when the host exits for any reason. The
