@@ -11,6 +11,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/aggregate"
 	"github.com/nervix-go/nervix/host/expr"
+	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/operator/runtime"
 	"github.com/nervix-go/nervix/host/operator/stateful"
@@ -55,6 +56,11 @@ type grouping struct {
 	newKeys  *rowcodec.Decoder
 	keyBytes int64
 
+	// block has the batches that are not added yet. It is used if findsMost is set, which means that most rows of
+	// the last batch had a known key. New keys are inserted on one core, to keep their order.
+	block     lookupBlock
+	findsMost bool
+
 	// results is nil before End. emitted counts the groups that were returned, and emittedKeys those of keys[0].
 	results              *rowcodec.Decoder
 	emitted, emittedKeys int
@@ -64,7 +70,12 @@ type grouping struct {
 	encoder   rowcodec.Encoder
 	firstRows []uint32
 	row       []byte
+	// missingRows and missingNumbers belong to insertMissing.
+	missingRows, missingNumbers []int32
 }
+
+// A lookupBlock pays if at most one in maxMissDivisor rows has a new key, which is looked up twice.
+const maxMissDivisor = 4
 
 // A keyBatch has the keys of consecutive groups.
 type keyBatch struct {
@@ -92,7 +103,7 @@ func newGrouping(plan *model.Aggregator, rules GroupingRules, host Host) *groupi
 // reserve reports the memory that the state takes with g.groups groups. It includes what the hash tables
 // allocate if each of so many further rows has a new key.
 func (g *grouping) reserve(newKeys, newValues int) error {
-	bytes := g.table.BytesWith(newKeys) + g.keyBytes + 2*int64(g.newKeys.Bytes())
+	bytes := g.table.BytesWith(newKeys) + g.keyBytes + 2*int64(g.newKeys.Bytes()) + g.block.bytes
 	for _, a := range g.accumulators {
 		bytes += a.bytes(g.groups, newValues)
 	}
@@ -100,10 +111,32 @@ func (g *grouping) reserve(newKeys, newValues int) error {
 }
 
 func (g *grouping) Add(_ context.Context, _ int, rows arrow.RecordBatch) error {
+	if !g.findsMost || !suitsLookupBlock(&g.table) {
+		return g.addBatch(rows, nil)
+	}
+	if g.block.add(&g.table, rows, stateful.SelectColumns(rows.Columns(), g.plan.GroupBy)) {
+		return g.addBlock()
+	}
+	return g.reserve(0, 0)
+}
+
+// addBlock adds the batches of g.block, and empties it.
+func (g *grouping) addBlock() error {
+	g.block.find(&g.table)
+	for b, ok := g.block.take(); ok; b, ok = g.block.take() {
+		if err := g.addBatch(b.rows, b.numbers); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// addBatch adds rows to their groups. found is nil, or has the result of an earlier KeyTable.Find for them.
+func (g *grouping) addBatch(rows arrow.RecordBatch, found []int32) error {
 	n := int(rows.NumRows())
 	g.batch.reset(rows.Columns(), n)
 	if len(g.plan.GroupBy) > 0 {
-		if err := g.numberGroups(n); err != nil {
+		if err := g.numberGroups(n, found); err != nil {
 			return err
 		}
 	}
@@ -128,7 +161,7 @@ func (g *grouping) Add(_ context.Context, _ int, rows arrow.RecordBatch) error {
 }
 
 // numberGroups sets the numbers of g.batch, and stores the keys of new groups.
-func (g *grouping) numberGroups(rows int) error {
+func (g *grouping) numberGroups(rows int, found []int32) error {
 	if g.groups+rows > MaxKeys {
 		return ErrTooLarge
 	}
@@ -136,10 +169,17 @@ func (g *grouping) numberGroups(rows int) error {
 		return err
 	}
 	keys := stateful.SelectColumns(g.batch.columns, g.plan.GroupBy)
-	g.table.Insert(keys, g.batch.numbers)
+	if found == nil {
+		g.table.Insert(keys, g.batch.numbers)
+	} else {
+		copy(g.batch.numbers, found)
+		g.insertMissing(keys)
+	}
 	if g.table.Len() == g.groups {
+		g.findsMost = true
 		return nil
 	}
+	g.findsMost = countFrom(g.batch.numbers, g.groups) <= rows/maxMissDivisor
 	g.firstRows = appendFirstRows(g.firstRows[:0], g.batch.numbers, g.groups)
 	g.groups = g.table.Len()
 	g.encoder.Reset(keys)
@@ -151,6 +191,36 @@ func (g *grouping) numberGroups(rows int) error {
 		g.finishKeys()
 	}
 	return nil
+}
+
+// countFrom returns how many numbers are at least first.
+func countFrom(numbers []int32, first int) (count int) {
+	for _, number := range numbers {
+		count += int(bit(int(number) >= first))
+	}
+	return count
+}
+
+// insertMissing numbers the rows of g.batch that have NoKey.
+func (g *grouping) insertMissing(keys []arrow.Array) {
+	rows := g.missingRows[:0]
+	for row, number := range g.batch.numbers {
+		if number == NoKey {
+			rows = append(rows, int32(row))
+		}
+	}
+	g.missingRows, g.missingNumbers = rows, resized(g.missingNumbers, len(rows))
+	if len(rows) == 0 {
+		return
+	}
+	missing := make([]arrow.Array, len(keys))
+	for i, column := range keys {
+		missing[i] = batch.TakeColumn(column, rows, memory.DefaultAllocator)
+	}
+	g.table.Insert(missing, g.missingNumbers)
+	for i, row := range rows {
+		g.batch.numbers[row] = g.missingNumbers[i]
+	}
 }
 
 // appendFirstRows appends the first row of each key that KeyTable.Insert has added to a table of known keys.
@@ -174,6 +244,9 @@ func (g *grouping) finishKeys() {
 }
 
 func (g *grouping) End(context.Context, int) error {
+	if err := g.addBlock(); err != nil {
+		return err
+	}
 	if len(g.plan.GroupBy) == 0 {
 		g.keys = []keyBatch{{rows: 1}}
 	} else if g.newKeys.Len() > 0 {

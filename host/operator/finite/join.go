@@ -63,6 +63,12 @@ type join struct {
 	matched    []bool
 	nextStored int
 
+	// block has the next batches of the second input. blockFound means that their keys have been looked up.
+	// probedRows counts all rows of that input.
+	block      lookupBlock
+	blockFound bool
+	probedRows int
+
 	// probing is the current batch of the second input, or nil. keys has the number of each row's key, or NoKey.
 	probing arrow.RecordBatch
 	keys    []int32
@@ -119,8 +125,7 @@ func (j *join) Add(_ context.Context, input int, rows arrow.RecordBatch) error {
 		return &RowError{keys.Failed[slices.Min(slices.Collect(maps.Keys(keys.Failed)))]}
 	}
 	if j.ended > 0 {
-		j.beginProbing(rows, keys.Columns)
-		return nil
+		return j.addProbing(rows, keys.Columns)
 	}
 	if err := j.table.add(rows, keys.Columns); err != nil {
 		return err
@@ -128,12 +133,44 @@ func (j *join) Add(_ context.Context, input int, rows arrow.RecordBatch) error {
 	return j.host.ResizeState(j.table.bytesWith(0))
 }
 
-// beginProbing looks up the keys of a batch.
-func (j *join) beginProbing(rows arrow.RecordBatch, keys []arrow.Array) {
-	j.probing, j.keys = rows, resized(j.keys, int(rows.NumRows()))
+// addProbing looks up the keys of a batch, or adds it to j.block. The first rows never wait there, because a LIMIT may
+// need no more.
+func (j *join) addProbing(rows arrow.RecordBatch, keys []arrow.Array) error {
+	table := &j.table.keys
+	j.probedRows += int(rows.NumRows())
+	if j.probedRows < minParallelRows || !suitsLookupBlock(table) {
+		numbers := resized(j.keys, int(rows.NumRows()))
+		table.Find(keys, numbers)
+		j.beginProbing(lookupBatch{rows, keys, numbers})
+		return nil
+	}
+	if j.block.add(table, rows, keys) {
+		j.findBlock()
+	}
+	return j.host.ResizeState(j.table.bytesWith(0) + j.block.bytes)
+}
+
+func (j *join) findBlock() {
+	j.block.find(&j.table.keys)
+	j.blockFound = true
+}
+
+// hasProbingRows reports whether some rows that were looked up lack their candidates. It moves to the next batch
+// of j.block if necessary.
+func (j *join) hasProbingRows() bool {
+	if j.nextRow == len(j.keys) && j.blockFound {
+		var next lookupBatch
+		next, j.blockFound = j.block.take()
+		j.beginProbing(next)
+	}
+	return j.nextRow < len(j.keys)
+}
+
+// beginProbing makes a batch that was looked up the current one.
+func (j *join) beginProbing(b lookupBatch) {
+	j.probing, j.keys = b.rows, b.numbers
 	j.nextRow, j.nextCandidate, j.nextUnpaired = 0, 0, 0
-	j.table.keys.Find(keys, j.keys)
-	for i, column := range keys {
+	for i, column := range b.keys {
 		if j.plan.NullSafe[i] || column.NullN() == 0 {
 			continue
 		}
@@ -147,8 +184,8 @@ func (j *join) beginProbing(rows arrow.RecordBatch, keys []arrow.Array) {
 
 func (j *join) End(_ context.Context, input int) error {
 	j.ended++
-	j.probing = nil
 	if j.ended > 1 {
+		j.findBlock()
 		return nil
 	}
 	j.selectStoredSide(input)
@@ -171,10 +208,11 @@ func (j *join) Next() (*stateful.Result, error) {
 	var err error
 	switch {
 	case j.pending.len() > 0:
-	case j.ended == 2 && j.nextStored < j.table.len && j.matched != nil:
+	case !j.hasProbingRows():
+		if j.ended < 2 || j.nextStored == j.table.len || j.matched == nil {
+			return nil, nil
+		}
 		j.selectStoredRows()
-	case j.probing == nil || j.nextRow == len(j.keys):
-		return nil, nil
 	case j.plan.Type.FiltersLeft():
 		j.testKeys()
 	default:

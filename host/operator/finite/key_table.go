@@ -66,12 +66,13 @@ func (t *KeyTable) Cap() int { return len(t.slots) / 2 }
 
 // Insert sets numbers[i] to the number of the key in row i, and adds the keys that are new. It reads
 // len(numbers) rows. The caller must keep the table within MaxKeys.
-func (t *KeyTable) Insert(keys []arrow.Array, numbers []int32) { t.lookUp(keys, numbers, true) }
+func (t *KeyTable) Insert(keys []arrow.Array, numbers []int32) { t.lookUp(keys, 0, numbers, true) }
 
 // Find is like Insert, but gives NoKey to new keys instead of adding them.
-func (t *KeyTable) Find(keys []arrow.Array, numbers []int32) { t.lookUp(keys, numbers, false) }
+func (t *KeyTable) Find(keys []arrow.Array, numbers []int32) { t.lookUp(keys, 0, numbers, false) }
 
-func (t *KeyTable) lookUp(keys []arrow.Array, numbers []int32, insert bool) {
+// lookUp numbers the rows that start at from.
+func (t *KeyTable) lookUp(keys []arrow.Array, from int, numbers []int32, insert bool) {
 	if t.count == 0 && !insert {
 		fill(numbers, NoKey)
 		return
@@ -84,7 +85,7 @@ func (t *KeyTable) lookUp(keys []arrow.Array, numbers []int32, insert bool) {
 	}
 	for first := 0; first < len(numbers); first += chunkRows {
 		part := numbers[first:min(first+chunkRows, len(numbers))]
-		chunk.load(first, len(part))
+		chunk.load(from+first, len(part))
 		if len(t.slots) > cachedSlots {
 			t.prefetch(chunk)
 		}

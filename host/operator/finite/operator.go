@@ -20,6 +20,8 @@ import (
 //
 //	Add(1, a) Next Add(1, b) Next End(1) Next Add(0, c) Next Next Next End(0) Next
 //
+// An operator may hold a few batches back, and return their results or errors after a later Add or End.
+//
 // Any error is final. It is a *RowError, ErrTooLarge, stateful.ErrStepTooLarge, or that of the Host or the context.
 // An Operator is not safe for concurrent use.
 type Operator interface {

@@ -24,9 +24,8 @@ const (
 
 // RankingRules has what a ranking shares with the machines of a ranker.
 type RankingRules struct {
-	// NewCalls borrows sorted columns, and a boundary for each of their rows. The result calls reserve with the
-	// size that its frames are about to reach.
-	NewCalls func(plan *model.Ranker, columns []arrow.Array, boundaries []Boundary, reserve func(bytes int) error) WindowCalls
+	// NewCalls borrows some rows. The result calls reserve with the size that its frames are about to reach.
+	NewCalls func(plan *model.Ranker, rows *SortedRows, reserve func(bytes int) error) WindowCalls
 	// A row whose encoded values of ORDER BY exceed MaxSortKeyBytes fails with SortKeyFailure.
 	MaxSortKeyBytes int
 	SortKeyFailure  func(row, size int) runtime.Failure
@@ -170,7 +169,7 @@ func (r *ranking) End(ctx context.Context, _ int) error {
 		}
 	} else {
 		reserve := func(bytes int) error { return r.host.ResizeFrames(int64(bytes)) }
-		r.over = r.rules.NewCalls(r.plan, columns, boundaries, reserve)
+		r.over = r.rules.NewCalls(r.plan, sortedRowsOf(columns, boundaries), reserve)
 	}
 	return r.host.ResizeState(bytesOf(columns, 0, r.end) + int64(len(boundaries)+8*len(r.ranks)))
 }

@@ -8,8 +8,6 @@ import (
 	"math/bits"
 	"runtime"
 	"slices"
-	"sync"
-	"sync/atomic"
 
 	"github.com/apache/arrow-go/v18/arrow"
 
@@ -259,24 +257,11 @@ func (w *sortWorker) sortBucket(run sortRun, ends []int32, bucket int) {
 	}
 }
 
-// sortBucketsInParallel returns when all buckets are sorted. A panic continues on the caller's goroutine.
+// sortBucketsInParallel returns when all buckets are sorted.
 func (w *sortWorker) sortBucketsInParallel(run sortRun, ends []int32) {
-	var group sync.WaitGroup
-	var taken atomic.Int64
-	panics := make([]any, w.cores)
-	for core := range w.cores {
-		worker := w.newWorker(1)
-		group.Go(func() {
-			defer func() { panics[core] = recover() }()
-			for bucket := int(taken.Add(1)) - 1; bucket < len(ends); bucket = int(taken.Add(1)) - 1 {
-				worker.sortBucket(run, ends, bucket)
-			}
-		})
+	workers := make([]*sortWorker, w.cores)
+	for i := range workers {
+		workers[i] = w.newWorker(1)
 	}
-	group.Wait()
-	for _, value := range panics {
-		if value != nil {
-			panic(value)
-		}
-	}
+	inParallel(w.cores, len(ends), func(worker, bucket int) { workers[worker].sortBucket(run, ends, bucket) })
 }

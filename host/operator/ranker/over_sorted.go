@@ -16,10 +16,11 @@ import (
 )
 
 // Finite returns the constructor of the operator that replaces the machine for finite input, or nil.
-func Finite(plan *model.Ranker) finite.Constructor {
-	return finite.Ranking(plan, finite.RankingRules{
-		NewCalls: newSortedOver, MaxSortKeyBytes: maxSortKeyBytes, SortKeyFailure: sortKeyFailure,
-	})
+func Finite(plan *model.Ranker) finite.Constructor { return finite.Ranking(plan, FiniteRules()) }
+
+// FiniteRules returns what the operators for finite input share with the machines.
+func FiniteRules() finite.RankingRules {
+	return finite.RankingRules{NewCalls: newSortedOver, MaxSortKeyBytes: maxSortKeyBytes, SortKeyFailure: sortKeyFailure}
 }
 
 // sortedPageRows is the number of rows with which a page of sortedOver starts. It fits the processor's cache.
@@ -31,15 +32,17 @@ const sortedPageRows = 1024
 // A page moves forward through a partition. When the next row needs rows beyond it, the page is loaded again
 // from that row's anchor, and the summaries of the calls stand for all rows up to there.
 type sortedOver struct {
-	boundaries []finite.Boundary
-	reserve    func(bytes int) error
+	rows    *finite.SortedRows
+	reserve func(bytes int) error
 
+	// operands reads the columns of batch.
 	operands  operandSet
+	batch     *finite.SortedBatch
 	calls     *callSet
 	partition partition
 	page      page
-	// pageStart and partitionEnd are indexes of the input.
-	pageStart, partitionEnd int
+	// pageStart is the number of the first row of the page.
+	pageStart int
 	// summaries describes the first summarized rows of the page, and all before those. That is 0 rows at
 	// the start of a partition, and later 1.
 	summaries  []byte
@@ -51,15 +54,12 @@ type sortedOver struct {
 }
 
 // newSortedOver implements finite.RankingRules.NewCalls.
-func newSortedOver(
-	plan *model.Ranker, columns []arrow.Array, boundaries []finite.Boundary, reserve func(bytes int) error,
-) finite.WindowCalls {
-	o := &sortedOver{boundaries: boundaries, reserve: reserve}
-	o.page.partition, o.page.watermark = &o.partition, never
+func newSortedOver(plan *model.Ranker, rows *finite.SortedRows, reserve func(bytes int) error) finite.WindowCalls {
+	o := &sortedOver{rows: rows, reserve: reserve, batch: &finite.SortedBatch{}}
+	o.page.partition, o.page.watermark, o.page.atEnd = &o.partition, never, true
 	o.calls = newCallSet(plan, &o.page, &o.operands)
-	o.operands.reset(columns)
 	var resultTypes []arrow.DataType
-	for _, field := range plan.Result.Fields()[len(columns):][:len(plan.Calls)] {
+	for _, field := range plan.Result.Fields()[plan.Rows.Values.Len():][:len(plan.Calls)] {
 		resultTypes = append(resultTypes, field.Type.Arrow())
 	}
 	o.results = rowcodec.NewDecoder(resultTypes)
@@ -99,11 +99,12 @@ func (o *sortedOver) Next(maxRows, maxBytes int) ([]arrow.Array, error) {
 // loadPage replaces the page with one in which the next row is ready.
 func (o *sortedOver) loadPage() error {
 	g := &o.page
-	if o.pageStart+g.next == o.partitionEnd {
+	if g.atEnd && g.next == len(g.rows) {
 		o.startPartition()
 	} else {
 		o.moveToAnchor()
 	}
+	o.rows.Discard(o.pageStart)
 	clear(g.rows)
 	g.rows, g.group, g.groupStarts, g.atEnd = g.rows[:0], g.group[:0], g.groupStarts[:0], false
 	g.arena.reset()
@@ -115,7 +116,9 @@ func (o *sortedOver) loadPage() error {
 				return err
 			}
 		}
-		o.extendPage()
+		if err := o.extendPage(); err != nil {
+			return err
+		}
 		if g.size() > pageBytes && g.size() > stateful.MaxRowBytes() {
 			return stateful.ErrStepTooLarge
 		}
@@ -131,13 +134,11 @@ func (o *sortedOver) loadPage() error {
 }
 
 func (o *sortedOver) startPartition() {
-	o.pageStart, o.page.next = o.partitionEnd, 0
+	o.pageStart, o.page.next = o.pageStart+len(o.page.rows), 0
 	o.summaries, o.summarized = nil, 0
-	o.partitionEnd++
-	for o.partitionEnd < len(o.boundaries) && o.boundaries[o.partitionEnd] != finite.FirstOfPartition {
-		o.partitionEnd++
+	if o.calls.readsSize {
+		o.partition.size = int64(o.rows.PartitionSize(o.pageStart))
 	}
-	o.partition.size = int64(o.partitionEnd - o.pageStart)
 }
 
 // moveToAnchor makes the next page start at the last row that no further result reads.
@@ -158,24 +159,43 @@ func (o *sortedOver) moveToAnchor() {
 }
 
 // extendPage loads further rows of the partition. It at most doubles a large page.
-func (o *sortedOver) extendPage() {
+func (o *sortedOver) extendPage() error {
 	g := &o.page
-	from := o.pageStart + len(g.rows)
-	to := min(from+max(sortedPageRows, len(g.rows)), o.partitionEnd)
+	maxRows := len(g.rows) + max(sortedPageRows, len(g.rows))
 	limit := g.size() + max(g.size(), unreservedPageBytes)
-	g.rows = slices.Grow(g.rows, to-from)
-	for row := from; row < to && g.size() < limit; row++ {
-		i := len(g.rows)
+	g.rows = slices.Grow(g.rows, maxRows-len(g.rows))
+	for i := len(g.rows); ; i++ {
+		row := o.pageStart + i
+		if row < o.batch.First || row >= o.batch.End() {
+			if err := o.moveToBatch(row); err != nil {
+				return err
+			}
+		}
+		row -= o.batch.First
+		g.atEnd = row == len(o.batch.Boundaries) || i > 0 && o.batch.Boundaries[row] == finite.FirstOfPartition
+		if g.atEnd || i == maxRows || g.size() >= limit {
+			break
+		}
 		o.encoded = o.operands.appendRow(o.encoded[:0], row)
 		g.rows = g.rows[:i+1]
 		g.rows[i].operands = g.arena.copy(o.encoded)
-		if i == 0 || o.boundaries[row] != finite.Peer {
+		if i == 0 || o.batch.Boundaries[row] != finite.Peer {
 			g.groupStarts = append(g.groupStarts, int32(i))
 		}
 		g.group = append(g.group, int32(len(g.groupStarts)-1))
 	}
-	g.atEnd = o.pageStart+len(g.rows) == o.partitionEnd
 	for _, index := range o.calls.indexes {
 		index.build(g)
 	}
+	return nil
+}
+
+// moveToBatch sets o.batch to the one with a row. At the end of the input, it keeps the last.
+func (o *sortedOver) moveToBatch(row int) error {
+	next, err := o.rows.BatchOf(row)
+	if next != nil {
+		o.batch = next
+		o.operands.reset(next.Columns)
+	}
+	return err
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -227,6 +228,11 @@ func TestFiniteWindowFunctions(t *testing.T) {
 		c.compareRows("SELECT id, " + calls + " FROM a WINDOW w AS (PARTITION BY n = 1 ORDER BY id // 3 DESC)")
 	}
 	c.compareRows(
+		// Spilled rows of this width come in several batches, which the frames span.
+		"SELECT id, md5(s), ntile(7) OVER w, cume_dist() OVER w, lag(v, 1500) OVER w, lead(v, 900) OVER w, sum(v) OVER w "+
+			"FROM (SELECT *, repeat(id::TEXT, 300) AS s FROM a) WINDOW w AS (ORDER BY id // 3)",
+		"SELECT id, md5(s), rank() OVER w, lag(v) OVER w "+
+			"FROM (SELECT *, repeat(id::TEXT, 300) AS s FROM a) WINDOW w AS (PARTITION BY id // 5 ORDER BY n)",
 		"SELECT row_number() OVER () FROM a",
 		"SELECT id, lag(v) OVER (ORDER BY id) FROM empty",
 		"FROM (FROM empty ORDER BY v LIMIT 3)",
@@ -304,6 +310,31 @@ func TestFiniteOperatorsSpill(t *testing.T) {
 		"SELECT x.s, y.s FROM "+wide+" x FULL JOIN "+wide+" y ON x.g = y.id",
 		"SELECT x.s, y.s FROM "+wide+" x FULL JOIN "+wide+" y ON x.id = y.g AND x.n > y.n",
 	)
+}
+
+// The hash tables are so large that their lookups are collected in blocks. New keys still arrive then.
+func TestFiniteOperatorsOnAllCores(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(3))
+	s := newShop(t)
+	const probing = "(SELECT i, nullif(CASE WHEN i % 9 = 0 THEN i ELSE i % 40000 END, 7) AS k FROM range(130000) t(i))"
+	const stored = "(SELECT j, nullif(j % 36000, 5) AS k FROM range(37000) t(j))"
+	texts := []string{"SELECT 'a long text that is stored apart ' || k, k % 3, count(*), max(i) FROM " + probing + " GROUP BY ALL"}
+	for _, kind := range []string{"FULL", "SEMI", "ANTI"} {
+		texts = append(texts,
+			fmt.Sprintf("FROM %s x %s JOIN %s y ON x.k + 1 = y.k", probing, kind, stored),
+			fmt.Sprintf("FROM %s y %s JOIN %s x ON x.k + 1 = y.k", stored, kind, probing))
+	}
+	for _, text := range texts {
+		runtime.GOMAXPROCS(1)
+		want, err := s.query(text)
+		require.NoError(t, err)
+		runtime.GOMAXPROCS(3)
+		got, err := s.query(text)
+		require.NoError(t, err)
+		if got != want {
+			t.Errorf("%s has other rows, or another order, on several cores", text)
+		}
+	}
 }
 
 // A partition must end within a batch of wide rows or large states, which alone would exceed the limit.

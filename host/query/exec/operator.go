@@ -37,6 +37,8 @@ type operatorPlan struct {
 	storesRows bool
 	// newFinite is nil if only the machine can compute the stage.
 	newFinite finite.Constructor
+	// rankingRules is nil except for a ranker.
+	rankingRules *finite.RankingRules
 }
 
 func newOperatorPlan(node *model.Node) *operatorPlan {
@@ -51,6 +53,7 @@ func newOperatorPlan(node *model.Node) *operatorPlan {
 	case ident.KindRanker:
 		plan := model.PlanOf[model.Ranker](node)
 		p.spec, p.newFinite = ranker.Spec(plan), ranker.Finite(plan)
+		p.rankingRules = new(ranker.FiniteRules())
 	default: // the compiler generates no other kind for a query
 		p.spec = expander.Spec(model.PlanOf[model.Expander](node))
 		p.storesRows = false

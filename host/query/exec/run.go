@@ -284,6 +284,9 @@ func (r *run) newStageCursor(stage *sqlapi.Stage) cursor {
 	if top := plan.sortedRanker(); top != nil && top.Limit > 0 && (spills || top.Limit > maxInMemoryRank) {
 		return r.sortedTop(stage, inputs)
 	}
+	if spills && plan.suitsSortedWindow() {
+		return r.sortedWindow(stage, inputs)
+	}
 	if spills && !plan.hasOneGroup() {
 		return &partitionedCursor{run: r, stage: stage, plan: plan, inputs: inputs}
 	}
