@@ -4,9 +4,11 @@ package exec
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/memory"
 
 	"github.com/nervix-go/nervix/host/expr"
 	"github.com/nervix-go/nervix/host/kernel/batch"
@@ -20,6 +22,8 @@ const (
 	portionDivisor = 16
 	// resultCopies is how often a computed value can be in memory: in its column, a sort key and JSON.
 	resultCopies = 6
+	// minMeanSpan is the number of adjacent rows from which it is faster to copy them together.
+	minMeanSpan = 16
 )
 
 // A projection filters rows and computes their values. If the values are much larger than the input, it divides a
@@ -30,6 +34,8 @@ type projection struct {
 	input cursor
 	// growth is the sum over all programs.
 	growth expr.Growth
+	// readFields caches valuesRead. It is nil until a filter has left out a row.
+	readFields []bool
 
 	// rest is nil, or a batch whose rows are done up to from.
 	rest arrow.RecordBatch
@@ -127,7 +133,43 @@ func (p *projection) filter(rows arrow.RecordBatch) (arrow.RecordBatch, error) {
 	case len(selected) == 0:
 		return nil, nil
 	}
-	return takeRows(rows, arrow.GetData[int32](arrow.GetBytes(selected))), nil
+	return p.takeSelected(rows, arrow.GetData[int32](arrow.GetBytes(selected))), nil
+}
+
+// takeSelected returns some ascending rows. A column that only the condition reads is not copied, and has other values.
+func (p *projection) takeSelected(rows arrow.RecordBatch, selected []int32) arrow.RecordBatch {
+	var spans []batch.Span // stays nil unless few rows are left out
+	if omitted := int(rows.NumRows()) - len(selected); omitted*minMeanSpan <= len(selected) {
+		spans = make([]batch.Span, 0, omitted+1)
+		for _, row := range selected {
+			spans = batch.AppendSpan(spans, 0, int(row), int(row)+1)
+		}
+	}
+	columns := make([]arrow.Array, rows.NumCols())
+	for i, column := range rows.Columns() {
+		switch {
+		case !p.valuesRead(i):
+			columns[i] = array.NewSlice(column, 0, int64(len(selected)))
+		case spans != nil:
+			columns[i] = batch.Splice(column.DataType(), []arrow.ArrayData{column.Data()}, spans, memory.DefaultAllocator)
+		default:
+			columns[i] = batch.TakeColumn(column, selected, memory.DefaultAllocator)
+		}
+	}
+	return array.NewRecordBatch(rows.Schema(), columns, int64(len(selected)))
+}
+
+// valuesRead reports whether a value of the stage reads an input field.
+func (p *projection) valuesRead(field int) bool {
+	if p.readFields == nil {
+		for i, f := range p.stage.Inputs[0].Schema.Fields() {
+			path := expr.Ref{Record: expr.RecordInput, Field: f.Name}.Path()
+			p.readFields = append(p.readFields, slices.ContainsFunc(p.stage.Values, func(v *sqlapi.Value) bool {
+				return v.Program == nil && v.Field == i || v.Program != nil && slices.Contains(v.Program.Reads(), path)
+			}))
+		}
+	}
+	return p.readFields[field]
 }
 
 func (p *projection) compute(rows arrow.RecordBatch) (arrow.RecordBatch, error) {
