@@ -39,16 +39,17 @@ class Usage(NamedTuple):
     memory: float = 0
 
 
-def run_nervix(nervixd: Path, command: list[str], program: str) -> Usage:
+def run_nervix(nervixd: Path, command: list[str], program: str, durable: bool = True) -> Usage:
     """Runs a program without earlier state or output. The times include its start."""
     Path("program").write_text(program)
     shutil.rmtree("data", ignore_errors=True)
     shutil.rmtree(PARQUET_OUTPUT.parent, ignore_errors=True)
     OUTPUT.unlink(missing_ok=True)
     os.sync()
+    flags = ["--data", "data", "--final"] if durable else []
     start, peak = time.monotonic(), 0
     with open(STDOUT, "wb") as out, open("nervix.log", "wb") as log:
-        process = subprocess.Popen([nervixd, *command, "program", "--data", "data", "--final"], stdout=out, stderr=log)
+        process = subprocess.Popen([nervixd, *command, "program", *flags], stdout=out, stderr=log)
     # ru_maxrss would include the memory of this process at the fork.
     while found := re.search(r"VmHWM:\s+(\d+)", Path(f"/proc/{process.pid}/status").read_text()):
         peak = int(found[1])

@@ -80,7 +80,7 @@ def median(usages: list[Usage]) -> Usage:
     return Usage(*(statistics.median(values) for values in zip(*usages)))
 
 
-def measure_once(nervixd: Path, query: str, rounds: int) -> tuple[Usage, Usage]:
+def measure_once(nervixd: Path, query: str, rounds: int, durable: bool) -> tuple[Usage, Usage]:
     """Returns the usage of Nervix and of DuckDB, from Parquet files to NDJSON."""
     db = connect()
     program = ""
@@ -92,7 +92,7 @@ def measure_once(nervixd: Path, query: str, rounds: int) -> tuple[Usage, Usage]:
     ours, theirs = [], []
     for _ in range(rounds):
         theirs.append(run_duckdb(db, query, Path("duckdb.ndjson")))
-        ours.append(run_nervix(nervixd, ["sql", "-f"], program + query))
+        ours.append(run_nervix(nervixd, ["sql", "-f"], program + query, durable))
     check(db, query)
     return median(ours), median(theirs)
 
@@ -175,11 +175,11 @@ def connect() -> Database:
     return duckdb.connect(config={"threads": 2}).execute("SET enable_progress_bar = false")
 
 
-def report_once(nervixd: Path, queries: dict[str, str], rounds: int) -> None:
+def report_once(nervixd: Path, queries: dict[str, str], rounds: int, durable: bool) -> None:
     print("| Query | Nervix, s | MiB | DuckDB, s | Rate |\n" + "| --- " * 5 + "|")
     rates = []
     for name, query in queries.items():
-        ours, theirs = measure_once(nervixd, query, rounds)
+        ours, theirs = measure_once(nervixd, query, rounds, durable)
         print(f"| {name} | {ours.wall:.2f} / {ours.cpu:.2f} | {ours.memory:.0f} | {compare(theirs, ours)} |", flush=True)
         if name not in OTHER_QUERIES:
             rates.append((theirs.wall / ours.wall, theirs.cpu / ours.cpu))
@@ -219,6 +219,7 @@ def main() -> None:
     parser.add_argument("--parts", nargs="+", choices=["once", "views"], default=["once", "views"])
     parser.add_argument("--only", nargs="+", choices=names, default=names)
     parser.add_argument("--rounds", type=int, default=3, help="runs of each query")
+    parser.add_argument("--durable", action="store_true", help="run each query with --data, which makes it a view")
     parser.add_argument("--batches", type=int, default=20, help="batches of changes for each view")
     args = parser.parse_args()
     nervixd = args.nervixd.resolve()
@@ -229,7 +230,7 @@ def main() -> None:
 
     print("Each pair is wall / CPU time. A rate is DuckDB's time divided by that of Nervix.\n")
     if "once" in args.parts:
-        report_once(nervixd, queries, args.rounds)
+        report_once(nervixd, queries, args.rounds, args.durable)
     if "views" in args.parts:
         report_views(nervixd, queries, args.rounds, args.batches)
 

@@ -7,6 +7,7 @@ import (
 	"github.com/nervix-go/nervix/host/control"
 	"github.com/nervix-go/nervix/host/control/planner"
 	"github.com/nervix-go/nervix/host/engine"
+	"github.com/nervix-go/nervix/host/operator/connector"
 	"github.com/nervix-go/nervix/host/query/activity"
 	"github.com/nervix-go/nervix/host/query/session"
 )
@@ -16,6 +17,9 @@ func (n *Node) Control() *control.Control { return n.control }
 
 // Engine returns what runs its domains.
 func (n *Node) Engine() *engine.Engine { return n.engine }
+
+// Sources returns what opens the sources of its connectors.
+func (n *Node) Sources() connector.Sources { return n.plugins }
 
 // Sessions returns the service that opens SQL sessions.
 func (n *Node) Sessions() *session.Service { return n.sql }

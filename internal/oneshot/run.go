@@ -157,7 +157,11 @@ func (r *fileRun) run(path string, statements []parse.Parsed, o Options) (err er
 	r.printWarnings(statements)
 	warnRepeats(o.Data)
 	began := osclock.Mono()
-	if err = r.apply(ctx, statements, again); err == nil {
+	err = r.apply(ctx, statements, again, o)
+	if err == nil && r.sql != nil && r.sql.complete { // it has run as a query, and its domain has not started
+		return n.Close()
+	}
+	if err == nil {
 		err = r.checkRunning(path)
 	}
 	if err == nil {
@@ -165,6 +169,9 @@ func (r *fileRun) run(path string, statements []parse.Parsed, o Options) (err er
 	}
 	if err == nil {
 		err = r.listen()
+	}
+	if errors.Is(err, errNoResult) {
+		return errors.Join(err, n.Close())
 	}
 	if err != nil {
 		if r.anyRunning() { // started before the rejected statement
@@ -270,7 +277,7 @@ func (r *fileRun) refuse(diagnostics fault.Diagnostics) error {
 
 // apply sends one request per statement, as `nervix -f` does, unless the data directory already has a
 // domain of the file.
-func (r *fileRun) apply(ctx context.Context, statements []parse.Parsed, again *rerun) error {
+func (r *fileRun) apply(ctx context.Context, statements []parse.Parsed, again *rerun, o Options) error {
 	if len(r.letterChanges) == 0 { // those wait for their epoch
 		r.node.Engine().DeferEpochs()
 	}
@@ -291,6 +298,9 @@ func (r *fileRun) apply(ctx context.Context, statements []parse.Parsed, again *r
 	}
 	for i, s := range statements {
 		if _, starts := s.Stmt.(*ast.Start); starts && i == len(statements)-1 && !r.anyRunning() {
+			if err := r.tryQuery(ctx, o); err != nil || r.sql != nil && r.sql.complete {
+				return err
+			}
 			r.node.Engine().FixReaders()
 			if r.sql != nil && r.sql.order != nil && !r.mayAddRows() {
 				r.node.Engine().OrderTables(r.sql.order)

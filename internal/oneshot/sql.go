@@ -115,6 +115,7 @@ func RunSQL(text string, o SQLOptions) error {
 	}
 	o.piped.Store(true)
 	r.sql.findUnprinted(o.Data)
+	r.sql.mayQuery = r.sql.suitsQuery(o)
 	return r.sql.printResult(run)
 }
 

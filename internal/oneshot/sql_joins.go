@@ -49,7 +49,7 @@ func (s *sqlRun) planTableOrder(state *registry.State) {
 		if t == nil || t.keyed {
 			continue
 		}
-		input := joinfilter.Input{Bytes: preflight.Source{Root: t.source.Root, Path: t.source.Pattern}.Bytes(s.FileRoot)}
+		input := joinfilter.Input{Bytes: s.bytesOf(t)}
 		fixed := disposable && t.source.Parquet && !fileroot.IsGlob(t.source.Pattern) && s.canReset(t, nil)
 		input.Final = s.inputs.data == "" || fixed
 		if input.Bytes > 0 { // otherwise START reports the missing file
@@ -59,6 +59,11 @@ func (s *sqlRun) planTableOrder(state *registry.State) {
 			s.inputs.records[joinedKey(s.View)] = inputRecord{Script: s.sourcesChecksum()}
 		}
 	}
+}
+
+// bytesOf returns the current size of the files of a table.
+func (s *sqlRun) bytesOf(t *inputTable) int64 {
+	return preflight.Source{Root: t.source.Root, Path: t.source.Pattern}.Bytes(s.FileRoot)
 }
 
 // joinedKey is the key in the ledger of a query that may have dropped rows. Its record has only Script, which is

@@ -47,6 +47,8 @@ type sqlRun struct {
 	inputs    inputLedger
 	// order is the argument of OrderTables, or nil.
 	order map[ident.Name]joinfilter.Input
+	// mayQuery is the result of suitsQuery.
+	mayQuery bool
 	// resumed reports that the result includes what earlier runs have read.
 	resumed bool
 }
@@ -178,9 +180,13 @@ func (s *sqlRun) refresh(ctx context.Context, e *engine.Engine) {
 			now := time.Unix(0, p.Now.NS()).UTC().Format(time.DateTime)
 			s.status.Set(fmt.Sprintf("replaying %s; rows to come: %d", now, p.Early))
 		case p.Finite > 0:
-			s.status.Set(fmt.Sprintf("%d rows read in %.0f s, %.0f rows/s", p.Read, seconds, float64(p.Read)/seconds))
+			s.showProgress(p.Read, seconds)
 		}
 	})
+}
+
+func (s *sqlRun) showProgress(rows uint64, seconds float64) {
+	s.status.Set(fmt.Sprintf("%d rows read in %.0f s, %.0f rows/s", rows, seconds, float64(rows)/seconds))
 }
 
 // checkSamples fails a run that skipped rows which inference has not seen. They may be valid, and the

@@ -243,6 +243,17 @@ func (p *Program) EndsWithExplain() bool {
 	return false
 }
 
+// IsSingleQuery reports whether the script has a query, and otherwise only declares what that reads.
+func (p *Program) IsSingleQuery() bool {
+	return p.query != nil && !slices.ContainsFunc(p.script, func(s parse.Parsed) bool {
+		switch s.Stmt.(type) {
+		case *ast.QueryStatement, *ast.CreateTable, *ast.CreateClient, *ast.CreateCodec, *ast.CreateSchema, *ast.CreateWire:
+			return false
+		}
+		return true
+	})
+}
+
 // hasOrderBy reports whether the script has an ORDER BY. Even that of a subquery or view can sort the result.
 func (p *Program) hasOrderBy() bool {
 	for t := lex.First(p.Original, 0); t.Kind != lex.EOF; t = lex.After(p.Original, t) {

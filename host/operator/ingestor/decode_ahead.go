@@ -33,9 +33,10 @@ type decoderPool struct {
 	rowBytes, next int
 }
 
-// newDecoderPool returns nil if decoding ahead would not help, or if it depends on time.
-func (i *instance) newDecoderPool() *decoderPool {
-	c, count := i.plan.Codec, i.config.Lanes.Len()
+// newDecoderPool returns a pool of count decoders. It returns nil if decoding ahead would not help, or if it
+// depends on time.
+func (i *instance) newDecoderPool(count int) *decoderPool {
+	c := i.plan.Codec
 	if _, paced := i.group.decoder.(codec.Paced); paced || c.Volatile || c.Columnar || count == 1 || i.sharedByTables() {
 		return nil
 	}
@@ -44,11 +45,11 @@ func (i *instance) newDecoderPool() *decoderPool {
 	}
 }
 
-func (p *decoderPool) at(l *lanes.Lane) codec.Decoder {
-	if p.byLane[l.Index()] == nil {
-		p.byLane[l.Index()] = codec.Configure(p.codec.NewDecoder(), p.options)
+func (p *decoderPool) at(index int) codec.Decoder {
+	if p.byLane[index] == nil {
+		p.byLane[index] = codec.Configure(p.codec.NewDecoder(), p.options)
 	}
-	return p.byLane[l.Index()]
+	return p.byLane[index]
 }
 
 // The states of a decodeJob.
@@ -71,23 +72,31 @@ type decodeJob struct {
 	groups []codec.Decoded
 }
 
-// decodeAhead posts a job for a batch that has just been queued, if it is large and uniform.
+// decodeAhead posts a job for a batch that has just been queued, if it can have one.
 func (i *instance) decodeAhead(in *queued) {
+	in.ahead = i.newDecodeJob(in)
+	if in.ahead != nil {
+		pool := i.decoders
+		pool.next = (pool.next + 1) % len(pool.byLane)
+		i.config.Lanes.At(pool.next).Post(in.ahead)
+	}
+}
+
+// newDecodeJob returns nil unless a batch is large and uniform.
+func (i *instance) newDecodeJob(in *queued) *decodeJob {
 	pool, rows := i.decoders, int(in.batch.NumRows())
 	faulty := in.batch.Column(connector.SourceError)
 	if pool == nil || rows < 2 || !isLarge(int64(rows), in.bytes) || rows*pool.rowBytes > maxAheadBytes ||
 		in.bytes > maxAheadBytes || faulty.NullN() < rows || in.layouts.after(0) < len(in.layouts) {
-		return
+		return nil
 	}
 	directory, layout := hivepath.CutPrefix(in.layouts.at(0))
 	if len(i.group.directoryFields(directory)) > 0 {
-		return
+		return nil
 	}
 	// Counting nulls writes to an array, so the job gets one of its own.
 	payloads := array.NewSlice(in.batch.Column(connector.SourcePayload), 0, int64(rows)).(*array.Binary)
-	in.ahead = &decodeJob{instance: i, pool: pool, payloads: payloads, layout: layout}
-	pool.next = (pool.next + 1) % len(pool.byLane)
-	i.config.Lanes.At(pool.next).Post(in.ahead)
+	return &decodeJob{instance: i, pool: pool, payloads: payloads, layout: layout}
 }
 
 // awaitDecoding reports whether the first queued batch may be taken up. While another lane decodes it, this
@@ -115,7 +124,12 @@ func (j *decodeJob) Run(l *lanes.Lane) {
 		return
 	}
 	defer j.finish()
-	decoder, alloc := j.pool.at(l), j.instance.config.Alloc
+	j.decode(j.pool.at(l.Index()))
+}
+
+// decode sets j.groups, as far as it can without the instance.
+func (j *decodeJob) decode(decoder codec.Decoder) {
+	alloc := j.instance.config.Alloc
 	if d, ok := decoder.(codec.LayoutDecoder); ok {
 		d.SetLayout(j.layout)
 	}

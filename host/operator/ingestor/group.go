@@ -84,7 +84,7 @@ func (g *group) init(i *instance) {
 func (g *group) newDecoder() {
 	g.relaxed = nil
 	g.decoder, g.compoundRowBytes = codec.Configure(g.i.plan.Codec.NewDecoder(), g.i.plan.Decoding), 0
-	g.i.decoders = g.i.newDecoderPool()
+	g.i.decoders = g.i.newDecoderPool(g.i.config.Lanes.Len())
 	g.tables = tableSplit{shares: make([]tableShare, len(g.i.plan.Tables))}
 	if framingOf(g.decoder).IsJSON() && !g.i.sharedByTables() {
 		g.compoundRowBytes = g.i.leastRowBytes()

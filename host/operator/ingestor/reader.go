@@ -39,16 +39,21 @@ type Reader struct {
 	g      *group
 	events eventQueue
 	hooks  ReaderHooks
+	// bulk is nil unless the reader comes from OpenBulkReader.
+	bulk *bulkState
 
+	// waiting has the batches that follow the current one. Only a reader that decodes ahead has several.
+	waiting []waitingBatch
 	// current has the notes of g.batch. input has its next payloads, which have one layout, and
 	// g.good has the rows after those.
-	current queued
+	current waitingBatch
 	input   decodeInput
 	layout  []byte
 
 	// transient is the failure from which the source is recovering, or empty.
 	transient string
-	finished  bool
+	// finished means that the source has sent its last batch.
+	finished bool
 }
 
 // ReaderHooks receives what a Reader finds wrong with its input. Each hook may be called repeatedly.
@@ -66,20 +71,30 @@ type ReaderHooks struct {
 func OpenReader(
 	ctx context.Context, sources connector.Sources, plan *model.Ingestor, now vtime.Logical, hooks ReaderHooks,
 ) (*Reader, error) {
+	r := newReader(plan, now, hooks)
+	return r.open(ctx, sources, r.sourcePlan())
+}
+
+func newReader(plan *model.Ingestor, now vtime.Logical, hooks ReaderHooks) *Reader {
 	i := &instance{plan: plan, config: Config{Alloc: memory.DefaultAllocator}}
 	decoder := codec.Configure(plan.Codec.NewDecoder(), plan.Decoding)
 	i.group = group{i: i, now: now, decoder: decoder, reportMissing: hooks.Missing}
 	i.partitions.load(nil, i.owns)
-	r := &Reader{g: &i.group, events: eventQueue{added: make(chan struct{}, 1)}, hooks: hooks}
+	return &Reader{g: &i.group, events: eventQueue{added: make(chan struct{}, 1)}, hooks: hooks}
+}
 
-	source := i.sourcePlan(nil, nil)
+func (r *Reader) sourcePlan() connector.SourcePlan {
+	plan, source := r.g.i.plan, r.g.i.sourcePlan(nil, nil)
 	source.Partitions = nil
 	source.CreditRows, source.MaxCreditRows = readerWindow, readerWindow
 	if plan.Mode.Ack && slices.Contains(plan.Source.Terms.Modes, descriptor.AckParallel) {
 		source.Mode = descriptor.AckParallel
 	}
-	var err error
-	i.session, err = sources.OpenSource(ctx, source, &r.events)
+	return source
+}
+
+func (r *Reader) open(ctx context.Context, sources connector.Sources, source connector.SourcePlan) (_ *Reader, err error) {
+	r.g.i.session, err = sources.OpenSource(ctx, source, &r.events)
 	if err != nil {
 		return nil, err
 	}
@@ -89,7 +104,7 @@ func OpenReader(
 // Next returns at least one row with the fields of the table, or nil at the end. The rows need not
 // be released. A source that is lost is an error, because its next session would repeat rows.
 func (r *Reader) Next(ctx context.Context, w *runtime.Workbench) (rows arrow.RecordBatch, err error) {
-	for rows == nil && err == nil && !r.finished {
+	for rows == nil && err == nil {
 		switch {
 		case ctx.Err() != nil:
 			err = context.Cause(ctx)
@@ -97,12 +112,27 @@ func (r *Reader) Next(ctx context.Context, w *runtime.Workbench) (rows arrow.Rec
 			rows, err = r.decode(w)
 		case len(r.g.good) > 0:
 			r.nextLayout()
+		case r.finished && len(r.waiting) == 0:
+			return nil, nil
 		default:
-			r.acknowledge()
-			err = r.receive(ctx)
+			err = r.nextBatch(ctx)
 		}
 	}
 	return rows, err
+}
+
+// nextBatch ends the current batch, and begins the next one if that has arrived. Otherwise it waits for one event.
+func (r *Reader) nextBatch(ctx context.Context) error {
+	r.acknowledge()
+	if len(r.waiting) == 0 {
+		return r.receive(ctx)
+	}
+	for r.g.i.decoders != nil && !r.finished && !r.events.isEmpty() {
+		if err := r.receive(ctx); err != nil {
+			return err
+		}
+	}
+	return r.beginBatch()
 }
 
 // Close ends the session. It may be called again.
@@ -116,9 +146,14 @@ func (r *Reader) Close() {
 	_ = i.session.Close(ctx) // the rows that were read are valid anyway
 	i.session, r.finished = nil, true
 	r.events.discard()
-	if r.g.batch != nil {
-		r.g.batch.Release()
+	for _, in := range r.waiting {
+		in.awaitDecoding()
+		in.release()
 	}
+	if r.g.batch != nil {
+		r.current.release()
+	}
+	r.waiting, r.input, r.g.good = nil, decodeInput{}, nil
 }
 
 // receive waits for one event of the session, and applies it.
@@ -133,7 +168,8 @@ func (r *Reader) receive(ctx context.Context) error {
 	case !ok:
 		return errors.New(cmp.Or(r.transient, "the source has not answered"))
 	case e.batch != nil:
-		return r.beginBatch(e)
+		r.enqueue(e)
+		return nil
 	case e.notice != nil:
 		return r.applyNotice(*e.notice)
 	case e.status.State == connector.Open:
@@ -154,6 +190,9 @@ func (r *Reader) receive(ctx context.Context) error {
 
 func (r *Reader) applyNotice(n connector.Notice) error {
 	i := r.g.i
+	if r.bulk != nil && reportsProblem(n) {
+		return ErrIrregularInput
+	}
 	i.notices.next.add(n)
 	i.partitions.notice(n)
 	if n.Transient != nil {
@@ -191,13 +230,25 @@ func (r *Reader) reportUnread() error {
 	return r.hooks.Skip(reason)
 }
 
-// beginBatch makes a batch the current one, and skips the records that the source has rejected.
-func (r *Reader) beginBatch(e sourceEvent) error {
-	g, i := r.g, r.g.i
-	r.current = queued{epoch: i.epoch, batch: e.batch, bytes: e.bytes, batchNotes: i.notices.next}
+// enqueue adds a batch to r.waiting.
+func (r *Reader) enqueue(e sourceEvent) {
+	i := r.g.i
+	in := waitingBatch{queued: queued{epoch: i.epoch, batch: e.batch, bytes: e.bytes, batchNotes: i.notices.next}}
 	i.notices.next = batchNotes{}
-	i.withhold(&r.current)
-	g.batch, g.good = r.current.batch, nil
+	i.withhold(&in.queued)
+	in.ahead = i.newDecodeJob(&in.queued)
+	if in.ahead != nil {
+		in.decoded = r.bulk.startDecoding(in.ahead)
+	}
+	r.waiting = append(r.waiting, in)
+}
+
+// beginBatch makes the first waiting batch the current one, and skips the records that the source has rejected.
+func (r *Reader) beginBatch() error {
+	g := r.g
+	r.current, r.waiting = r.waiting[0], r.waiting[1:]
+	r.current.awaitDecoding()
+	g.batch, g.ahead, g.good = r.current.batch, r.current.ahead, nil
 	rejected := g.batch.Column(connector.SourceError).(*array.String)
 	for row := range rejected.Len() {
 		if rejected.IsValid(row) {
@@ -222,8 +273,8 @@ func (r *Reader) acknowledge() {
 		i.session.Acknowledge(i.epoch, g.batch.Column(connector.SourcePosition).(*array.Binary).Value(int(rows-1)))
 	}
 	i.session.Grant(i.epoch, 1, r.current.bytes, rows)
-	g.batch.Release()
-	g.batch = nil
+	r.current.release()
+	g.batch, g.ahead = nil, nil
 }
 
 // nextLayout moves the next payloads that have one layout to r.input.
@@ -251,6 +302,9 @@ func (r *Reader) decode(w *runtime.Workbench) (arrow.RecordBatch, error) {
 		r.input = g.separate(in.rows)
 		g.locator.separated = true
 		return nil, nil
+	}
+	if r.bulk != nil && (r.bulk.lacksFields || decoded.Unmatched+len(decoded.Nulled) > 0) {
+		return nil, ErrIrregularInput
 	}
 	if decoded.Unmatched > 0 {
 		r.hooks.Unmatched(decoded.Selector + ": " + unmatchedReason)
@@ -287,8 +341,14 @@ func (r *Reader) construct(w *runtime.Workbench, decoded codec.Decoded) (arrow.R
 			return nil, err
 		}
 	}
+	if r.bulk != nil && len(w.Out.Nulled) > 0 {
+		return nil, ErrIrregularInput
+	}
 	if w.Out.Kept == 0 {
 		return nil, nil
+	}
+	if w.Out.All && g.i.plan.Codec.Columnar && m.metadata == nil { // its decoder has made a copy
+		return array.NewRecordBatch(route.Relay.Schema.Arrow(), w.Out.Columns, int64(w.Out.Kept)), nil
 	}
 
 	// The rows are copied, because a column may refer to the connector's memory, which is reused.

@@ -69,6 +69,13 @@ func (q *eventQueue) next(ctx context.Context) (_ sourceEvent, ok bool) {
 	}
 }
 
+// isEmpty reports whether next would wait.
+func (q *eventQueue) isEmpty() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return len(q.events) == 0
+}
+
 // discard releases the queued batches.
 func (q *eventQueue) discard() {
 	q.mu.Lock()

@@ -54,6 +54,7 @@ const (
 type Schedule struct {
 	tables map[ident.Name]*table
 	scans  map[ident.Ref]*Scan
+	last   *table
 }
 
 type table struct {
@@ -100,7 +101,7 @@ func NewSchedule(g *model.Graph, inputs map[ident.Name]Input) *Schedule {
 	if !slices.ContainsFunc(tables, func(one *table) bool { return one.Bytes >= minBytes }) {
 		return nil
 	}
-	order(tables, slices.DeleteFunc(t.transfers(), func(one transfer) bool {
+	s.last = order(tables, slices.DeleteFunc(t.transfers(), func(one transfer) bool {
 		from := one.from.scan.table
 		return !from.Final || !bounds.FitsKeySet(from.plan.Routes[0].Relay.Schema.Arrow().Field(one.from.field).Type)
 	}))
@@ -120,8 +121,8 @@ func isSchedulable(g *model.Graph) bool {
 }
 
 // order links the tables, and connects the scans of those transfers that lead to a later one. The smallest table
-// is next, where one that passes filtered keys on counts as smaller than it is.
-func order(tables []*table, transfers []transfer) {
+// is next, where one that passes filtered keys on counts as smaller than it is. It returns the last table.
+func order(tables []*table, transfers []transfer) *table {
 	var previous *table
 	for len(tables) > 0 {
 		passesKeys := map[*table]bool{}
@@ -147,6 +148,16 @@ func order(tables []*table, transfers []transfer) {
 			}
 		}
 	}
+	return previous
+}
+
+// Order returns the tables in the order in which they are read.
+func (s *Schedule) Order() (names []ident.Name) {
+	for t := s.last; t != nil; t = t.previous {
+		names = append(names, t.plan.Ref.Name)
+	}
+	slices.Reverse(names)
+	return names
 }
 
 // Has reports whether a table is scheduled. s may be nil.

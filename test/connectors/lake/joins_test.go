@@ -105,3 +105,32 @@ func TestDroppedRowsReturnWhenTheOtherTableChanges(t *testing.T) {
 	rename("small2.parquet", "small.parquet")
 	check("rewritten", "small.parquet", answers[2])
 }
+
+func TestQueryOverParquetPrintsWhatItsViewWould(t *testing.T) {
+	t.Parallel()
+	nodes.Lake(t)
+	dir, _ := writeJoined(t, "SELECT 1")
+	large, err := os.ReadFile(filepath.Join(dir, "large.parquet"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	clear(large[len(large)/2:][:1000]) // in the column pad
+	nodes.WriteFile(t, filepath.Join(dir, "damaged.parquet"), large)
+	table := func(file, columns string) string {
+		return "CREATE TABLE t (" + columns + ") FROM FILE '" + file + ".parquet' DECODE PARQUET; "
+	}
+	const join = "SELECT g, count(*), max(id) FROM t JOIN $s ON t.k = s.g WHERE g < 9 GROUP BY g"
+	for script, want := range map[string]bool{
+		table("large", "id INT, k BIGINT") + join:                         true,
+		table("damaged", "id INT, k BIGINT, pad TEXT") + join:             true, // nothing reads that column
+		table("large", "id SMALLINT, k BIGINT") + join:                    false,
+		table("large", "id INT, k BIGINT NOT NULL") + join:                false,
+		table("large", "id INT, k BIGINT, absent INT") + join:             false,
+		table("damaged", "id INT, pad TEXT") + "SELECT max(pad) FROM t":   false,
+		"SELECT id, m.g FROM $l JOIN $m USING (k) ORDER BY m.g LIMIT 100": true,
+	} {
+		if got := nodes.CompareQueryWithView(t, dir, joinedTables.Replace(script)); got != want {
+			t.Errorf("%s: ran as a query: %v", script, got)
+		}
+	}
+}

@@ -5,6 +5,7 @@ package oracle
 import (
 	"encoding/json"
 	"fmt"
+	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
@@ -86,5 +87,25 @@ func TestRandomAdHocQueries(t *testing.T) {
 			batch.queries = append(batch.queries, batch.view())
 		}
 		batch.checkAdHoc(batch.expected())
+	}
+}
+
+func TestRandomQueriesOverLargeFiles(t *testing.T) {
+	const rows, fileBytes = 40, 1 << 20 // `nervixd sql` reads smaller files with a view
+	for seed := range soak.Seeds(1, 100) {
+		batch := newQueryBatch(t, seed, rows, false)
+		for name, lines := range batch.final {
+			padded := strings.ReplaceAll(lines, "\n", strings.Repeat(" ", fileBytes/rows)+"\n")
+			nodes.WriteFile(t, filepath.Join(batch.dir, name+".ndjson"), []byte(padded))
+		}
+		withoutView := 0
+		for range 20 {
+			if nodes.CompareQueryWithView(t, batch.dir, batch.tables+batch.view()) {
+				withoutView++
+			}
+		}
+		if withoutView == 0 {
+			t.Errorf("seed %d: every query ran as a view", seed)
+		}
 	}
 }
