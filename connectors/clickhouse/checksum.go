@@ -12,8 +12,8 @@ import (
 	"strings"
 
 	"github.com/nervix-go/nervix/connectors/database/capture"
-	"github.com/nervix-go/nervix/host/codec/rowsum"
 	"github.com/nervix-go/nervix/plugins/descriptor"
+	"github.com/nervix-go/nervix/plugins/rowsum"
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
 

@@ -14,8 +14,8 @@ import (
 
 	"github.com/nervix-go/nervix/connectors/database/capture"
 	"github.com/nervix-go/nervix/connectors/postgres/pgoutput"
-	"github.com/nervix-go/nervix/host/codec/rowsum"
 	"github.com/nervix-go/nervix/plugins/descriptor"
+	"github.com/nervix-go/nervix/plugins/rowsum"
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
 

@@ -11,8 +11,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/iceberg-go"
 
-	"github.com/nervix-go/nervix/host/codec/rowsum"
 	"github.com/nervix-go/nervix/plugins/descriptor"
+	"github.com/nervix-go/nervix/plugins/rowsum"
 )
 
 // deletedKeys has the equality deletes with the same columns and partition.

@@ -10,9 +10,9 @@ import (
 
 	"github.com/zeebo/xxh3"
 
-	"github.com/nervix-go/nervix/host/codec/rowsum"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/storage/extsort"
+	"github.com/nervix-go/nervix/plugins/rowsum"
 )
 
 // side is the origin of an entry.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/nervix-go/nervix/host/codec/rowsum"
+	"github.com/nervix-go/nervix/plugins/rowsum"
 )
 
 func TestKeyPass(t *testing.T) {

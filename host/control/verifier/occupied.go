@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/nervix-go/nervix/host/codec/rowsum"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/plugins/descriptor"
+	"github.com/nervix-go/nervix/plugins/rowsum"
 )
 
 var errOccupied = errors.New("the column has a value")

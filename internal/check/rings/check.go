@@ -149,7 +149,8 @@ func ringOf(path string) int {
 
 func isAdapter(path string) bool {
 	return !below(path, "wasm/protocol") && !below(path, "plugins/fileroot") && !below(path, "plugins/descriptor") &&
-		!below(path, "plugins/textstream") && slices.ContainsFunc(adapters, func(a string) bool { return below(path, a) })
+		!below(path, "plugins/textstream") && !below(path, "plugins/rowsum") &&
+		slices.ContainsFunc(adapters, func(a string) bool { return below(path, a) })
 }
 
 func isKit(path string) bool { return kitReason(path) != "" }

@@ -34,6 +34,8 @@ var ring = map[string]int{
 	"host/operator/wasmproc/inputs": 2, "host/operator/wasmproc/outputs": 2,
 	// Host and connectors must agree on what a path and a pattern mean.
 	"plugins/fileroot": 3,
+	// The verifier of mirrors and connectors compute the same checksums.
+	"plugins/rowsum": 1,
 	// Statements are checked against descriptors, which are plain data.
 	"plugins/descriptor": 0,
 	// The guest contract is as pure as host/wire; who runs guests must speak it (ADR 0005).
