@@ -25,8 +25,12 @@ const (
 	checkpointEntry // its data is the cursor
 	caughtUpEntry
 	tablesEntry  // its data is checkpoint.tables of the checkpoints that follow
-	reportEntry  // its data is a tableReport
 	barrierEntry // later entries wait until all earlier ones are durable
+	// The data of the remaining kinds is a tableReport.
+	progressEntry
+	unreadEntry
+	catalogEntry
+	logPositionEntry
 )
 
 func (k entryKind) numbered() bool { return k < checkpointEntry }

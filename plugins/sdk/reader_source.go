@@ -118,7 +118,7 @@ func (s *readerSource) Read(ctx context.Context, b *Batch) error {
 		err = s.fill(ctx, b)
 	}
 	if s.capture != nil {
-		s.capture.finish(b)
+		s.capture.finish(b, s.acknowledged)
 	}
 	if len(s.dueCheckpoint) > 0 {
 		if b.Rows() == b.rowLimit {
@@ -155,6 +155,10 @@ func (s *readerSource) fill(ctx context.Context, b *Batch) (err error) {
 			}
 			break
 		}
+		// Notices precede the rows of their batch, and an earlier snapshot must not seem to repair a gap.
+		if e.kind == unreadEntry && b.Rows() > 0 {
+			break
+		}
 		// The last row of the batch is left for a checkpoint.
 		if e.kind.numbered() && b.Rows() > 0 && (b.Rows() >= b.rowLimit-1 || b.Full()) {
 			if s.replay == ReplayDeterministic && s.next-s.checkpointedAt < backlogCheckpointRows {
@@ -171,8 +175,8 @@ func (s *readerSource) fill(ctx context.Context, b *Batch) (err error) {
 			s.caughtUp = true
 		case tablesEntry:
 			s.tableStates = bytes.Clone(data)
-		case reportEntry:
-			s.capture.apply(b, data)
+		case progressEntry, unreadEntry, catalogEntry, logPositionEntry:
+			s.capture.apply(b, e.kind, data, s.next)
 		case barrierEntry:
 		default:
 			s.addNext(b, e.kind, data)

@@ -76,6 +76,7 @@ type Table struct {
 	name string
 	// followers has the SQL tables that follow this one. Most have only one.
 	followers []*follower
+	unread    string
 }
 
 // Name returns the name that the user or Describe has given the table.
@@ -164,11 +165,25 @@ func (t *Table) EndSnapshot() {
 	}
 }
 
-// ReportUnread marks the table as incomplete, and tells users why its changes cannot be read. The report
-// lasts until a call with an empty reason, or until the source is closed.
+// ReportUnread shows users why the changes of the table cannot be read, until a call with an empty reason. The
+// table is marked as incomplete until it has had another snapshot.
 func (t *Table) ReportUnread(reason string) {
-	if len(t.followers) > 0 {
-		t.out.report(tableReport{Number: t.followers[0].number, Unread: &reason})
+	if reason == t.unread {
+		return
+	}
+	t.unread = reason
+	for _, f := range t.followers {
+		t.out.report(unreadEntry, tableReport{Number: f.number, Unread: reason})
+	}
+}
+
+// SetLogPosition reports that all changes before a place in the database's log are written. A connector with
+// the trait Checksums needs it, so that VERIFY MIRROR can wait for descriptor.ChecksumPage.LogPosition. A
+// few calls in a second are enough.
+func (o *Output) SetLogPosition(position uint64) {
+	if position != o.tables.logPosition && len(o.tables.all) > 0 {
+		o.tables.logPosition = position
+		o.report(logPositionEntry, tableReport{LogPosition: position})
 	}
 }
 
@@ -177,6 +192,6 @@ func (t *Table) ReportUnread(reason string) {
 func (o *Output) SetCatalogHash(hash string) {
 	if hash != o.tables.catalogHash && len(o.tables.all) > 0 {
 		o.tables.catalogHash = hash
-		o.report(tableReport{CatalogHash: &hash})
+		o.report(catalogEntry, tableReport{CatalogHash: hash})
 	}
 }

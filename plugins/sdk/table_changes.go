@@ -25,7 +25,7 @@ type objectParser struct {
 // The errors of a parser quote their input, so one without details replaces them.
 var errNotAnObject = errors.New("the row is not a JSON object")
 
-// lenientJSON leaves it to the host to judge names and texts.
+// lenientJSON accepts repeated names and invalid UTF-8, which the host validates.
 var lenientJSON = []jsontext.Options{jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true)}
 
 // parse returns the members of a row. They alias it, and are valid until the next call.
@@ -58,7 +58,7 @@ func (p *objectParser) parse(row []byte) ([]member, error) {
 		p.members = append(p.members, member{name, value})
 	}
 	_, err = d.ReadToken()
-	if err != nil || len(bytes.TrimSpace(row[d.InputOffset():])) > 0 {
+	if err != nil || len(bytes.TrimLeft(row[d.InputOffset():], " \t\r\n")) > 0 {
 		return nil, errNotAnObject
 	}
 	return p.members, nil
@@ -130,8 +130,5 @@ func (o *Output) addResume(durable uint64) {
 }
 
 func (o *Output) addInvalidChange(f *follower, reason string) {
-	if len(o.tables.followers) > 1 {
-		reason += descriptor.ErrorTable + strconv.Itoa(f.number)
-	}
-	o.addInvalid(reason)
+	o.addInvalid(reason + errorTable(f.number, len(o.tables.followers)))
 }

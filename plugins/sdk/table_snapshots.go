@@ -53,6 +53,7 @@ type tableSet struct {
 	// changed means that a snapshotState may differ from the checkpointed one.
 	changed     bool
 	catalogHash string
+	logPosition uint64
 	parser      objectParser
 }
 
@@ -152,65 +153,4 @@ func (o *Output) addTableStates() {
 		o.scratch = binary.LittleEndian.AppendUint64(o.scratch, f.identity|uint64(f.checkpointed))
 	}
 	o.recent.add(tablesEntry, o.scratch)
-}
-
-// tableReport is the JSON of a reportEntry. It has one of State, Unread and CatalogHash.
-type tableReport struct {
-	// Number is that of a follower, unless CatalogHash is set.
-	Number              int
-	State               string
-	Rows                uint64
-	Unread, CatalogHash *string
-}
-
-func (o *Output) reportProgress(f *follower) {
-	o.report(tableReport{Number: f.number, State: shownStates[f.snapshot], Rows: f.snapshotRows})
-}
-
-func (o *Output) report(r tableReport) {
-	text, _ := json.Marshal(r) // none of its types can fail
-	o.recent.add(reportEntry, text)
-}
-
-// captureReports passes the reports of an Output to the host, in the order of its rows.
-type captureReports struct {
-	// status has a snapshot for each follower. due means that the host has an older one.
-	status descriptor.CaptureStatus
-	due    bool
-}
-
-func (c *captureReports) open(tables []descriptor.CapturedTable) {
-	c.status.RetainedBytes = -1
-	for _, t := range tables {
-		c.status.Snapshots = append(c.status.Snapshots, descriptor.SnapshotProgress{Table: t.Source})
-	}
-}
-
-// apply takes the data of a reportEntry.
-func (c *captureReports) apply(b *Batch, data []byte) {
-	var r tableReport
-	_ = json.Unmarshal(data, &r) // Output.report wrote it
-	if r.CatalogHash != nil {
-		c.status.CatalogHash, c.due = *r.CatalogHash, true
-		return
-	}
-	progress := &c.status.Snapshots[r.Number-1]
-	if r.Unread != nil {
-		b.Unread(descriptor.SuspendedTable(progress.Table), *r.Unread)
-		return
-	}
-	progress.State, progress.Rows, c.due = r.State, r.Rows, true
-	b.Loading(r.Number, r.State != descriptor.SnapshotComplete)
-}
-
-// tablesPerBatch is the number of tables for which batches of the usual size suffice.
-const tablesPerBatch = 16
-
-// finish follows the last entry of a batch.
-func (c *captureReports) finish(b *Batch) {
-	b.Scale(1 + len(c.status.Snapshots)/tablesPerBatch)
-	if c.due {
-		c.due = false
-		b.Capture(c.status)
-	}
 }

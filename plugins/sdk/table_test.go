@@ -205,3 +205,20 @@ func TestOnlyNewTablesNeedASnapshot(t *testing.T) {
 		require.Equal(t, needed, "dbc")
 	})
 }
+
+func TestLogPositionWaitsForItsRows(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := openCapture(t, readFunc(func(cursor []byte, out *Output) error {
+			if len(cursor) == 0 {
+				out.Table("t").Delete([]byte(`{"id":1}`))
+				out.SetLogPosition(7)
+			}
+			return out.Checkpoint([]byte("end"))
+		}), SourceRequest{}, keyedTable("1", "t"))
+		for _, want := range []uint64{0, 7} {
+			require.NoError(t, h.read(10))
+			require.Equal(t, h.source.capture.status.LogPosition, want)
+			h.acknowledge()
+		}
+	})
+}
