@@ -117,7 +117,7 @@ test-changed: ## test the packages edited since SINCE=HEAD, and those that impor
 # Every test. Code that runs inside a test binary gets the race detector, and a tag that overwrites released
 # buffers to expose use after release. The tests below test/ drive separate programs, and mostly wait for them,
 # so they run beside the others.
-SUITES ?= test-programs test-race test-large test-sequential test-untagged
+SUITES ?= test-programs mongodb-test test-race test-large test-sequential test-untagged
 test-all: build lake capi ## run every test, with the race detector and real servers
 	tools/servers.sh install
 	NERVIX_SERVERS=required $(MAKE) -k -j2 -Otarget $(SUITES)
@@ -139,7 +139,8 @@ SEQUENTIAL = \
   $(addprefix ./host/operator/, expander expirer keyedtable letters pacer upstream) \
   $(addprefix ./connectors/, database/sinkrows mysql/binlog postgres/pgoutput) \
   $(addprefix ./internal/, envflags envtemplate filesums) ./capi/internal/settings ./host/control/users/scram \
-  ./bench/formats ./client/report ./plugins/descriptor/... ./plugins/fileroot ./plugins/textstream ./wasm/protocol/...
+  ./bench/formats ./client/report ./plugins/descriptor/... ./plugins/fileroot ./plugins/rowsum \
+  ./plugins/textstream ./wasm/protocol/...
 # These simulate whole clusters. Only the soak runs them with the race detector.
 SIMULATIONS = ./host/cluster/failoversim ./internal/daemon/systemsim
 # `go test` would also compile the packages without tests, and all that they import.
@@ -245,11 +246,13 @@ lint: ## run vet and staticcheck
 	$(GO) vet -C plugins/onnx .
 	$(GO) vet -C $(LAKE) ./...
 	$(GO) vet -C $(LAKE_COMMAND) .
+	$(GO) vet -C $(MONGODB) .
+	staticcheck=$$($(GO) tool -modfile=tools/go.mod -n staticcheck) && cd $(MONGODB) && $$staticcheck .
 
 # Reports the known vulnerabilities that a released program or library can reach, including those of Go itself.
 # It downloads Go's vulnerability database.
 GOVULNCHECK = $(GO) run golang.org/x/vuln/cmd/govulncheck@v1.11.0
-SHIPPED_MODULES = . $(LAKE) $(LAKE_COMMAND) plugins/onnx wasm/guest/go
+SHIPPED_MODULES = . $(LAKE) $(LAKE_COMMAND) $(MONGODB) plugins/onnx wasm/guest/go
 .PHONY: vulncheck
 vulncheck: ## check the dependencies for known vulnerabilities
 	status=0; for module in $(SHIPPED_MODULES); do \
@@ -324,11 +327,12 @@ dist-programs: release
 # Stripped programs and their licences, for the archive and the image. All but nervixd are static.
 # Other builds keep cgo on, so that dependencies compile only once.
 release: STATIC = CGO_ENABLED=0
+release: INSTALLED = $(CONNECTORS) mongodb
 release: build lake
 	install -Ds -t $(RELEASE)/bin $(addprefix $(BIN)/,nervixd nervix nervix-connectors nervix-connectors-lake)
-	install -Ds -t $(RELEASE)/bin/connectors $(CONNECTORS:%=$(BIN)/connectors/%)
+	install -Ds -t $(RELEASE)/bin/connectors $(INSTALLED:%=$(BIN)/connectors/%)
 	@# A descriptor has the checksum of its program, which stripping has changed.
-	for path in $(CONNECTORS:%=$(RELEASE)/bin/connectors/%); do $$path --descriptor > $$path.json || exit 1; done
+	for path in $(INSTALLED:%=$(RELEASE)/bin/connectors/%); do $$path --descriptor > $$path.json || exit 1; done
 	GO=$(GO) packaging/copy-licenses.sh $(RELEASE)
 
 # The image, the Kubernetes manifests and the Compose file. Each script lists the tools that it needs.
@@ -354,6 +358,9 @@ include bench/nexmark/nexmark.mk
 # Iceberg and Parquet: lake, lake-test, bench-lake.
 include connectors/lake/lake.mk
 
+# MongoDB: mongodb, mongodb-test, bench-mongodb.
+include connectors/mongodb/mongodb.mk
+
 # Inferencers: onnx, onnx-models, onnx-test, bench-onnx.
 include plugins/onnx/onnx.mk
 
@@ -361,6 +368,7 @@ licenses: ## list the dependencies and their licenses
 	@cd tools && $(GO) build -o ../$(BIN)/licenses ./licenses
 	@$(BIN)/licenses ./cmd/... ./connectors/... ./capi
 	@cd $(LAKE_COMMAND) && $(abspath $(BIN))/licenses .
+	@cd $(MONGODB) && $(abspath $(BIN))/licenses .
 
 clean: ## remove what the other targets have written
 	rm -rf $(BIN) dist demo-out bench-out

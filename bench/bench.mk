@@ -1,6 +1,6 @@
 # The benchmarks in docs/reference/operations/benchmarks.md. bench/peers downloads Benthos. The last ones need
 # CMake, npm and Chromium.
-bench: build bench-out/python/ready bench-lake bench-mirrors bench-jobs bench-nexmark bench-tpch ## run the benchmarks of the manual
+bench: build bench-out/python/ready bench-lake bench-mirrors bench-mongodb bench-jobs bench-nexmark bench-tpch ## run the benchmarks of the manual
 	$(GO) test ./bench/relayhop -run '^$$' -bench . -benchtime 300000x -count 5 -cpu 2
 	$(GO) run ./bench/keys -nervixd $(BIN)/nervixd $(KEYS_FLAGS)
 	$(GO) run ./bench/checkpoints

@@ -7,7 +7,8 @@ cp LICENSE NOTICE "$1/"
 format='{{with .Module}}{{if not .Main}}{{.Path}} {{.Dir}}{{end}}{{end}}'
 modules=$(
   "${GO:-go}" list -deps -f "$format" ./cmd/... ./connectors/... &&
-    "${GO:-go}" list -C cmd/nervix-connectors-lake -deps -f "$format" .
+    "${GO:-go}" list -C cmd/nervix-connectors-lake -deps -f "$format" . &&
+    "${GO:-go}" list -C connectors/mongodb -deps -f "$format" .
 )
 echo "$modules" | grep -v '^github.com/nervix-go/nervix[ /]' | sort -u | while read -r module directory; do
   mkdir -p "$1/licenses/$module"

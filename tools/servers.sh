@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# Runs real servers for tests, on 127.0.0.1 and free ports. KIND is kafka, postgres, mysql, mariadb,
+# Runs real servers for tests, on 127.0.0.1 and free ports. KIND is kafka, postgres, mysql, mariadb, mongodb,
 # clickhouse, prometheus, s3 (SeaweedFS, with an Iceberg catalog), nats, mosquitto, redis or rabbitmq.
 #
 #   servers.sh install          downloads the servers, except PostgreSQL, and the Python clients into the
@@ -145,6 +145,13 @@ install_mysql() {
   touch "$cache/mysql/ready"
 }
 
+install_mongodb() {
+  [[ ! -f $cache/mongodb/ready ]] || return 0
+  rm -rf "$cache/mongodb"
+  micromamba create -y -q -p "$cache/mongodb" -c conda-forge mongodb=8.3 >&2
+  touch "$cache/mongodb/ready"
+}
+
 # Unpacks Debian packages into a directory. Installing them instead would start their services.
 unpack() {
   local file
@@ -196,7 +203,7 @@ install() {
   install_clickhouse & jobs+=($!)
   install_python & jobs+=($!)
   install_tpc & jobs+=($!)
-  { install_seaweedfs; install_mysql; } & jobs+=($!) # micromamba locks its cache
+  { install_seaweedfs; install_mysql; install_mongodb; } & jobs+=($!) # micromamba locks its cache
   install_mariadb & jobs+=($!)
   install_dbt & jobs+=($!)
   install_debian & jobs+=($!)
@@ -222,6 +229,7 @@ check() {
     fail "pgtools is not installed; run: $0 install-pgtools"
     ;;
   mysql) [[ -f $cache/mysql/ready ]] && echo "$cache/mysql" && return ;;
+  mongodb) [[ -f $cache/mongodb/ready ]] && echo "$cache/mongodb/bin/mongod" && return ;;
   mariadb) [[ -d $cache/mariadb ]] && echo "$cache/mariadb/usr" && return ;;
   postgres)
     local program
@@ -427,6 +435,18 @@ mysql() {
   printf '%s\n' "ADDR=127.0.0.1:$number" "CA=$dir/$kind.crt" "KEY=$dir/$kind.key"
 }
 
+# A member of the replica set `test`, which a client must initiate. It needs no password. Its oplog is small and
+# is trimmed each second, so that a test can outrun it.
+mongodb() {
+  local number
+  number=$(port mongodb)
+  mkdir -p "$dir/mongodb"
+  launch "$(check mongodb)" --bind_ip 127.0.0.1 --port "$number" --nounixsocket --dbpath "$dir/mongodb" --replSet test \
+    --oplogSize 8 --syncdelay 1 --wiredTigerCacheSizeGB 0.5 --setParameter diagnosticDataCollectionEnabled=false
+  await listening "$number"
+  echo "ADDR=127.0.0.1:$number"
+}
+
 # Prints the lines that the servers below have in common. Arguments: the plaintext and the TLS port.
 addresses() {
   await listening "$1"
@@ -618,6 +638,7 @@ start | kill | stop)
   start/kafka-[123]) kafka_member ;;
   start/postgres) postgres ;;
   start/mysql | start/mariadb) mysql ;;
+  start/mongodb) mongodb ;;
   start/prometheus) prometheus ;;
   start/s3) s3 ;;
   start/clickhouse) clickhouse ;;
@@ -627,7 +648,7 @@ start | kill | stop)
   start/rabbitmq) rabbitmq ;;
   kill/?*) for file in "$dir/$kind"*.pid; do end "$file"; done ;;
   stop/) for file in "$dir"/*.pid; do end "$file"; done ;;
-  *) fail "the kind must be kafka, postgres, mysql, mariadb, clickhouse, prometheus, s3," \
+  *) fail "the kind must be kafka, postgres, mysql, mariadb, mongodb, clickhouse, prometheus, s3," \
     "nats, mosquitto, redis or rabbitmq" ;;
   esac
   ;;

@@ -10,7 +10,7 @@ import (
 )
 
 // unsupportedKinds are the systems that NSPL has a keyword for and this version has no connector for.
-var unsupportedKinds = wordSet(`AZURE_BLOB GCS MONGODB OTEL PULSAR SENTRY SQS SYSLOG WEBSOCKETS ZEROMQ`)
+var unsupportedKinds = wordSet(`AZURE_BLOB GCS OTEL PULSAR SENTRY SQS SYSLOG WEBSOCKETS ZEROMQ`)
 
 // wrongPlace explains forms that exist, but not in the place where they stand.
 var wrongPlace = map[[2]string]string{
@@ -28,6 +28,10 @@ func (p *parser) rejectUnsupported(role string) {
 	word := p.keyword()
 	if hint := wrongPlace[[2]string{role, word}]; hint != "" {
 		p.refuse(fault.SyntaxUnexpected, p.tok.Span, word+" cannot be "+role, hint)
+	}
+	if word == "MONGODB" {
+		p.refuse(fault.SyntaxUnexpected, p.tok.Span, "MONGODB has no keywords of its own",
+			"create a client of TYPE PLUGIN 'mongodb', and write FROM PLUGIN client or TO PLUGIN client")
 	}
 	if unsupportedKinds[word] {
 		p.refuse(fault.SyntaxUnexpected, p.tok.Span, word+" is not supported in this version",

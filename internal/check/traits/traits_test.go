@@ -7,6 +7,7 @@ import (
 	"os"
 	"path"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -61,5 +62,24 @@ func TestHostKnowsNoBundledConnector(t *testing.T) {
 	}
 	for _, root := range []string{"host", "plugins/supervise", "plugins/verify"} {
 		require.NoError(t, fs.WalkDir(tree, root, visit))
+	}
+}
+
+func TestMongoDBUsesOnlyPublicPackages(t *testing.T) {
+	tree := os.DirFS("../../../connectors/mongodb")
+	names, err := fs.Glob(tree, "*.go")
+	if err != nil || len(names) == 0 {
+		t.Fatalf("found no file: %v", err)
+	}
+	ownImport := regexp.MustCompile(`"github.com/nervix-go/nervix/([^"]*)"`)
+	for _, name := range names {
+		source, err := fs.ReadFile(tree, name)
+		require.NoError(t, err)
+		for _, match := range ownImport.FindAllSubmatch(source, -1) {
+			isPublic := slices.Contains([]string{"plugins/sdk", "plugins/descriptor", "plugins/rowsum"}, string(match[1]))
+			if !isPublic && !strings.HasSuffix(name, "_test.go") {
+				t.Errorf("%s imports %s", name, match[1])
+			}
+		}
 	}
 }

@@ -72,6 +72,9 @@ func Kafka(t testing.TB) *Server { return shared(t, "kafka") }
 // Postgres returns the PostgreSQL server.
 func Postgres(t testing.TB) *Server { return shared(t, "postgres") }
 
+// MongoDB returns a member of the replica set "test", which the caller must initiate.
+func MongoDB(t testing.TB) *Server { return shared(t, "mongodb") }
+
 // Prometheus returns a server that scrapes itself every second as job "prometheus" and accepts remote
 // writes. TLSAddr is a second server with its own data, which requires User and Password.
 func Prometheus(t testing.TB) *Server { return shared(t, "prometheus") }
