@@ -51,18 +51,24 @@ func acceptHost(path string, log *slog.Logger) (net.Conn, error) {
 // user can enter the directory of its socket.
 func serveConnection(c Connector, data net.Conn, log *slog.Logger) error {
 	defer data.Close()
-	listener, err := listenForControl("")
+	directory, err := os.MkdirTemp("", "")
 	if err != nil {
 		return err
 	}
-	defer os.RemoveAll(filepath.Dir(listener.Addr().String()))
-	if err := writeHandshake(data, listener, nil); err != nil {
+	defer os.RemoveAll(directory)
+	listener, err := net.Listen("unix", filepath.Join(directory, "grpc"))
+	if err != nil {
+		return err
+	}
+	// This is the handshake line of go-plugin, without a certificate.
+	if _, err := fmt.Fprintf(data, "1|%d|unix|%s|grpc|\n", pluginv1.Version, listener.Addr()); err != nil {
 		log.Warn("the node has left before the handshake", "error", err)
 		return listener.Close()
 	}
 
 	server := NewServer(c, data, log)
-	control := newControlServer(server)
+	control := newControlServer(nil)
+	pluginv1.RegisterConnectorServer(control, server)
 	served := make(chan error)
 	go func() { served <- control.Serve(listener) }()
 	_ = server.Run()

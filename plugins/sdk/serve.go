@@ -3,8 +3,10 @@
 package sdk
 
 import (
+	"bufio"
 	"context"
 	"crypto/sha256"
+	"crypto/tls"
 	"encoding/base64"
 	"encoding/hex"
 	"errors"
@@ -13,13 +15,13 @@ import (
 	"log/slog"
 	"net"
 	"os"
-	"os/signal"
-	"path/filepath"
 	"strconv"
+	"strings"
 
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/go-plugin"
 	"golang.org/x/sys/unix"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials"
 
 	pluginv1 "github.com/nervix-go/nervix/plugins/proto/v1"
 	"github.com/nervix-go/nervix/plugins/wire"
@@ -31,113 +33,112 @@ import (
 // --attach DIRECTORY, it waits for a host that has this connector directory, and serves in place of the
 // installed build. The host then waits for each call without a timeout, so a debugger can stop it.
 func Serve(c Connector) {
-	switch {
-	case len(os.Args) > 1 && os.Args[1] == "--descriptor":
+	if len(os.Args) > 1 && os.Args[1] == "--descriptor" {
 		printDescriptor(c)
 		os.Exit(0)
-	case len(os.Args) == 3 && os.Args[1] == "--attach":
+	}
+	if len(os.Args) == 3 && os.Args[1] == "--attach" {
 		fail("--attach: %v", serveAttached(c, os.Args[2]))
-	case os.Getenv(pluginv1.CookieVariable) != pluginv1.Cookie:
+	}
+	if os.Getenv(pluginv1.Handshake.MagicCookieKey) != pluginv1.Handshake.MagicCookieValue {
 		fail("this is the Nervix connector %q; it is started by nervixd. `%s --descriptor` prints its descriptor, "+
 			"and `--attach DIRECTORY` serves a node from a debugger.", c.Descriptor.Kind, os.Args[0])
 	}
-	fail("%v", serveHost(c))
-}
-
-// serveHost serves the host that has started this process. It returns only after an error.
-func serveHost(c Connector) error {
-	signal.Notify(make(chan os.Signal, 1), os.Interrupt) // the host decides when to stop
-	stdout, err := divertStdout()
-	if err != nil {
-		return fmt.Errorf("standard output: %w", err)
+	stderr := os.Stderr
+	if err := divertStdout(); err != nil {
+		fail("standard output: %v", err)
 	}
-	defer stdout.Close()
 	if err := watchGuard(); err != nil {
-		return fmt.Errorf("guard pipe: %w", err)
+		fail("guard pipe: %v", err)
 	}
 	data, err := wire.FromFile(os.NewFile(pluginv1.DataFD, "nervix-data"))
 	if err != nil {
-		return fmt.Errorf("data socket: %w", err)
+		fail("data socket: %v", err)
 	}
-	mutualTLS, certificate, err := setUpTLS()
+	config, err := setUpTLS()
 	if err != nil {
-		return fmt.Errorf("control connection: %w", err)
+		fail("control connection: %v", err)
 	}
-	listener, err := listenForControl(os.Getenv(pluginv1.SocketDirectoryVariable))
-	if err != nil {
-		return fmt.Errorf("control connection: %w", err)
-	}
-
 	level := new(slog.LevelVar)
-	log := slog.New(slog.NewJSONHandler(os.Stderr, &slog.HandlerOptions{Level: level}))
-	server := NewServer(c, joinShared(data), log)
+	server := NewServer(c, joinShared(data), slog.New(slog.NewJSONHandler(stderr, &slog.HandlerOptions{Level: level})))
 	go func() {
 		_ = server.Run()
 		leave(server.Stopped())
 	}()
-	if err := writeHandshake(stdout, listener, certificate); err != nil {
-		return fmt.Errorf("handshake: %w", err)
-	}
-	return newControlServer(&processServer{server, level}, mutualTLS).Serve(listener)
+	plugin.Serve(&plugin.ServeConfig{
+		HandshakeConfig:  pluginv1.Handshake,
+		VersionedPlugins: pluginv1.Set(&processServer{server, stderr, level}),
+		TLSProvider:      func() (*tls.Config, error) { return config, nil },
+		GRPCServer:       newControlServer,
+		Logger:           hclog.NewNullLogger(),
+	})
+	os.Exit(0)
 }
 
-// processServer applies the host's log level.
+func newControlServer(options []grpc.ServerOption) *grpc.Server {
+	const maxCallBytes = 2 * MaxPartitions * MaxPartitionBytes // an open call holds all partitions
+	return grpc.NewServer(append(options, grpc.MaxRecvMsgSize(maxCallBytes))...)
+}
+
+// processServer restores standard output and standard error, which go-plugin redirects to a gRPC
+// stream that the host does not read. It also applies the host's log level.
 type processServer struct {
 	*Server
-	level *slog.LevelVar
+	stderr *os.File
+	level  *slog.LevelVar
 }
 
-// Configure implements the control service.
+// Configure is the host's first call, and runs after go-plugin has redirected the two files.
 func (s *processServer) Configure(ctx context.Context, r *pluginv1.ConfigureRequest) (*pluginv1.ConfigureReply, error) {
+	os.Stdout, os.Stderr = s.stderr, s.stderr
 	s.level.Set(slog.Level(r.GetLogLevel()))
 	return s.Server.Configure(ctx, r)
 }
 
-func newControlServer(service pluginv1.ConnectorServer, options ...grpc.ServerOption) *grpc.Server {
-	const maxCallBytes = 2 * MaxPartitions * MaxPartitionBytes // an open call holds all partitions
-	s := grpc.NewServer(append(options, grpc.MaxRecvMsgSize(maxCallBytes))...)
-	pluginv1.RegisterConnectorServer(s, service)
-	return s
-}
-
-// listenForControl creates the control socket in a new private directory below parent, or below the
-// temporary directory if parent is empty.
-func listenForControl(parent string) (net.Listener, error) {
-	directory, err := os.MkdirTemp(parent, "")
-	if err != nil {
-		return nil, err
-	}
-	return net.Listen("unix", filepath.Join(directory, "grpc"))
-}
-
-// writeHandshake writes the address of the control service, in the format of go-plugin.
-// certificate is in DER.
-func writeHandshake(w io.Writer, control net.Listener, certificate []byte) error {
-	encoded := base64.RawStdEncoding.EncodeToString(certificate)
-	_, err := fmt.Fprintf(w, "1|%d|unix|%s|grpc|%s\n", pluginv1.Version, control.Addr(), encoded)
-	return err
-}
-
 // divertStdout redirects file descriptor 1 to standard error, so that other output cannot corrupt
-// the handshake line. It returns the former standard output.
-func divertStdout() (*os.File, error) {
-	keep, err := unix.FcntlInt(1, unix.F_DUPFD_CLOEXEC, 0)
+// the handshake line.
+func divertStdout() error {
+	keep, err := unix.Dup(1)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	return os.NewFile(uintptr(keep), "handshake"), unix.Dup3(2, 1, 0)
+	unix.CloseOnExec(keep)
+	if err := unix.Dup3(2, 1, 0); err != nil {
+		return err
+	}
+	os.Stdout = os.NewFile(uintptr(keep), "handshake")
+	return nil
 }
 
-// setUpTLS returns the option with which the control service trusts only the host, and its certificate.
-func setUpTLS() (_ grpc.ServerOption, certificate []byte, _ error) {
+// setUpTLS returns the configuration of the control service. go-plugin announces only a certificate
+// that it has generated itself, so os.Stdout becomes a pipe that adds ours to the handshake line.
+func setUpTLS() (*tls.Config, error) {
 	config, err := pluginv1.NewTLSConfig()
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	if !config.ClientCAs.AppendCertsFromPEM([]byte(os.Getenv(pluginv1.HostCertificateVariable))) {
-		return nil, nil, errors.New(pluginv1.HostCertificateVariable + " does not hold the host's certificate")
+		return nil, errors.New(pluginv1.HostCertificateVariable + " does not hold the host's certificate")
 	}
-	return grpc.Creds(credentials.NewTLS(config)), config.Certificates[0].Certificate[0], nil
+	r, w, err := os.Pipe()
+	if err != nil {
+		return nil, err
+	}
+	stdout, certificate := os.Stdout, base64.RawStdEncoding.EncodeToString(config.Certificates[0].Certificate[0])
+	os.Stdout = w
+	go func() { // ends with the process
+		lines := bufio.NewReader(r)
+		for {
+			line, err := lines.ReadString('\n')
+			if strings.HasSuffix(line, "|grpc|\n") {
+				line = line[:len(line)-1] + certificate + "\n"
+			}
+			if _, _ = stdout.WriteString(line); err != nil {
+				return
+			}
+		}
+	}()
+	return config, nil
 }
 
 // joinShared adds the host's memory file to the data socket. Without a usable one, the socket carries

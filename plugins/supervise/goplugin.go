@@ -20,7 +20,6 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/go-plugin"
 	goplugin "github.com/hashicorp/go-plugin/runner"
-	"google.golang.org/grpc"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
@@ -34,24 +33,6 @@ type GoPlugin struct {
 	// If its path is too long for a socket, /tmp is used instead.
 	RunDir string
 	Log    *slog.Logger
-}
-
-var handshake = plugin.HandshakeConfig{
-	ProtocolVersion: pluginv1.Version, MagicCookieKey: pluginv1.CookieVariable, MagicCookieValue: pluginv1.Cookie,
-}
-
-// serviceName is the name under which go-plugin dispenses controlPlugin.
-const serviceName = "connector"
-
-// controlPlugin creates the client of the control service. The SDK serves that without go-plugin.
-type controlPlugin struct{ plugin.NetRPCUnsupportedPlugin }
-
-// GRPCServer implements plugin.GRPCPlugin.
-func (controlPlugin) GRPCServer(*plugin.GRPCBroker, *grpc.Server) error { return errors.ErrUnsupported }
-
-// GRPCClient implements plugin.GRPCPlugin.
-func (controlPlugin) GRPCClient(_ context.Context, _ *plugin.GRPCBroker, c *grpc.ClientConn) (any, error) {
-	return pluginv1.NewConnectorClient(c), nil
 }
 
 // maxRunDir leaves room for `/plugin-dirNNNNNNNNNN/pluginNNNNNNNNNN` within the 107 bytes of a socket path.
@@ -92,8 +73,8 @@ func (g GoPlugin) Launch(ctx context.Context, c Installed) (Running, error) {
 		defer sharedFile.Close()
 	}
 	p.client = plugin.NewClient(&plugin.ClientConfig{
-		HandshakeConfig:  handshake,
-		VersionedPlugins: map[int]plugin.PluginSet{pluginv1.Version: {serviceName: controlPlugin{}}},
+		HandshakeConfig:  pluginv1.Handshake,
+		VersionedPlugins: pluginv1.Set(nil),
 		AllowedProtocols: []plugin.Protocol{plugin.ProtocolGRPC},
 		TLSConfig:        config,
 		SkipHostEnv:      true,
@@ -177,7 +158,7 @@ func (p *osProcess) connect(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
-			raw, err := protocol.Dispense(serviceName)
+			raw, err := protocol.Dispense(pluginv1.ServiceName)
 			if err != nil {
 				return err
 			}

@@ -103,10 +103,8 @@ func atStart(kind string) {
 		serveAs("elsewhere")
 	case "liar": // a descriptor of today, a handshake of another version
 		plugin.Serve(&plugin.ServeConfig{
-			HandshakeConfig: plugin.HandshakeConfig{
-				ProtocolVersion: 99, MagicCookieKey: pluginv1.CookieVariable, MagicCookieValue: pluginv1.Cookie,
-			},
-			Plugins: plugin.PluginSet{}, GRPCServer: plugin.DefaultGRPCServer,
+			HandshakeConfig: plugin.HandshakeConfig{ProtocolVersion: 99, MagicCookieKey: pluginv1.Handshake.MagicCookieKey, MagicCookieValue: pluginv1.Handshake.MagicCookieValue},
+			Plugins:         plugin.PluginSet{}, GRPCServer: plugin.DefaultGRPCServer,
 		})
 	}
 }
