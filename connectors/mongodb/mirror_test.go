@@ -12,6 +12,7 @@ import (
 	"go.mongodb.org/mongo-driver/v2/bson"
 
 	"github.com/nervix-go/nervix/test/kit/nodes"
+	"github.com/nervix-go/nervix/test/kit/pgclient"
 	"github.com/nervix-go/nervix/test/kit/servers"
 )
 
@@ -157,4 +158,24 @@ func TestSink(t *testing.T) {
 	nodes.Eventually(t, "the emitter reports the drop", func() bool {
 		return strings.Contains(f.Run("DESCRIBE EMITTER e"), "was dropped")
 	})
+}
+
+// The two mirrors of this test copy a collection into PostgreSQL, and that copy back into another database.
+func TestMirrorsWithPostgres(t *testing.T) {
+	f, url := start(t), servers.Postgres(t).URL
+	pg := pgclient.Connect(t, url)
+	pg.Run("CREATE PUBLICATION everything FOR ALL TABLES")
+	f.Run("CREATE CLIENT pg TYPE POSTGRES CONFIG {'addr' = '" + url + "'}")
+	f.insert("t", `{"_id":1,"at":{"$date":"2026-01-02T03:04:05.678Z"},"tags":["a"]}`, `{"_id":2}`)
+	f.Run("CREATE MIRROR there FROM PLUGIN src TO POSTGRES pg")
+	f.await("the rows in PostgreSQL", "2", func() string {
+		count, _ := pg.Try("SELECT count(*) FROM t")
+		return count
+	})
+	f.Run("CREATE MIRROR back FROM POSTGRES pg SLOT 'back' PUBLICATION 'everything' TABLES ('t') TO PLUGIN dst")
+	f.command(`{"delete":"t","deletes":[{"q":{"_id":2},"limit":1}]}`)
+	want := parse(`{"_id":{"$numberLong":"1"},"at":{"$date":"2026-01-02T03:04:05.678Z"},"tags":"[\"a\"]","_extra":null}`)
+	f.await("the copy", bson.Raw(nodes.Must(bson.Marshal(want))).String(), func() string { return f.dump(f.dst, "t") })
+	f.expectDifferences("VERIFY MIRROR there", "")
+	f.expectDifferences("VERIFY MIRROR back", "")
 }
