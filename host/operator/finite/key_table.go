@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"math"
 	"math/bits"
+	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
 )
@@ -36,6 +37,8 @@ type KeyTable struct {
 	// words has width words for each key. See keyChunk for words and tails.
 	words []uint64
 	width int
+	// nested means that a column of the keys has a nested type.
+	nested bool
 	// tailEnds has the end of each key's tail in tails. It omits the keys after the last one with a tail.
 	tails    []byte
 	tailEnds []int
@@ -81,6 +84,7 @@ func (t *KeyTable) lookUp(keys []arrow.Array, from int, numbers []int32, insert 
 	defer chunk.release()
 	if t.slots == nil {
 		t.width = chunk.width
+		t.nested = slices.ContainsFunc(keys, func(column arrow.Array) bool { return arrow.IsNested(column.DataType().ID()) })
 		t.grow()
 	}
 	for first := 0; first < len(numbers); first += chunkRows {
