@@ -42,9 +42,10 @@ type lookupBatch struct {
 	numbers []int32
 }
 
-// suitsLookupBlock reports whether it pays to collect the lookups in a table.
+// suitsLookupBlock reports whether it pays to collect the lookups in a table. Goroutines cannot share nested keys,
+// because the members of those count their nulls on first use.
 func suitsLookupBlock(t *KeyTable) bool {
-	return t.Len() >= minParallelKeys && runtime.GOMAXPROCS(0) > 1
+	return t.Len() >= minParallelKeys && !t.nested && runtime.GOMAXPROCS(0) > 1
 }
 
 // add keeps a batch and its keys, and reports whether the block is now full for lookups in t.
