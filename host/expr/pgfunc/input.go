@@ -36,6 +36,10 @@ func Normalize(text, typeName, zone string) (string, error) {
 		if integerSyntax.MatchString(trimmed) {
 			return trimmed, nil
 		}
+	case "oid":
+		return normalizeOID(trimmed)
+	case "name":
+		return truncateName(text), nil
 	case "numeric":
 		return PlainNumber(trimmed)
 	case "float4":

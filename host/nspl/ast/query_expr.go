@@ -92,10 +92,13 @@ type SQLExpr struct {
 // WideNumeric is the element of SQLExpr.TypeNames for a NUMERIC of more than 38 digits. Its type has 38.
 const WideNumeric = "WIDE NUMERIC"
 
+// InternalChar is the TypeSpelling.Name of PostgreSQL's type of one byte, which is written in quotes.
+const InternalChar = `"CHAR"`
+
 // TypeSpelling has what DuckDB's dialect ignores in a scalar type, or in the elements of a list.
 type TypeSpelling struct {
-	// Name is "JSONB", "CHAR" for text of a fixed length, "NAME", "OID", "INTERVAL DAY" and the like,
-	// or empty.
+	// Name is "JSONB", "CHAR" for text of a fixed length, "INTERVAL DAY" and the like, a type of
+	// the catalog such as "NAME" or "REGCLASS", or empty.
 	Name string
 	// Length is the number in VARCHAR(20) or TIMESTAMP(3), if HasLength is set.
 	Length    int

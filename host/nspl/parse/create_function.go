@@ -77,7 +77,7 @@ func (p *parser) atFunctionTable() bool {
 		return true
 	case next.IsSign(","):
 		return (isSQLName(first) || first.Kind == lex.String) && p.precedesNamedArgument(next)
-	case p.tok.IsWord(postgresTables...):
+	case p.tok.IsWord(postgresTables...), p.sql.interactive && p.tok.IsWord(catalogTables...):
 		return false
 	case isSQLName(first) && next.IsSign("("): // the argument is another call
 		return p.tokenAfterParentheses(next).IsWord("PARTITION")

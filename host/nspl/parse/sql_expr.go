@@ -101,6 +101,7 @@ func (p *parser) sqlBinary(least int) *ast.SQLExpr {
 		for _, word := range sqlOperatorWords {
 			p.expected.add(word, groupOperator)
 		}
+		p.unwrapOperator()
 		operator := p.infixOperator()
 		switch level := sqlLevels[operator]; {
 		case level < least:
@@ -164,7 +165,8 @@ func (p *parser) collation() {
 	keyword := p.tok.Span
 	p.advance()
 	p.skipCatalogSchema()
-	if p.tok.Kind != lex.Backquoted || !slices.Contains([]string{"C", "POSIX", "default"}, p.tok.Text) {
+	isQuoted := p.tok.Kind == lex.Backquoted && slices.Contains([]string{"C", "POSIX", "default"}, p.tok.Text)
+	if !isQuoted && !p.is("DEFAULT") {
 		p.unsupportedAt(keyword, "COLLATE", "strings compare by their bytes; use lower(s) to ignore case")
 	}
 	p.advance()
@@ -220,7 +222,7 @@ func (p *parser) sqlPredicate(start int, x *ast.SQLExpr) *ast.SQLExpr {
 		p.expect("AND")
 		return p.sqlOperator(start, word, x, low, p.sqlBinary(sqlLevelOther))
 	case p.accept("LIKE"), p.accept("ILIKE"):
-		pattern := p.sqlBinary(sqlLevelOther)
+		pattern := p.likePattern()
 		if p.skipWord("ESCAPE") {
 			return p.sqlOperator(start, word, x, pattern, p.sqlBinary(sqlLevelOther))
 		}

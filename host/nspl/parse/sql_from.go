@@ -151,8 +151,9 @@ func (p *parser) fromTable() *ast.FromItem {
 		p.expected.add(function, groupNone)
 	}
 	lateral := p.skipWord("LATERAL")
-	if p.is("PG_CATALOG") && lex.After(p.src, lex.After(p.src, p.peek())).IsSign("(") {
+	if p.tok.IsWord("PG_CATALOG", "INFORMATION_SCHEMA") && lex.After(p.src, lex.After(p.src, p.peek())).IsSign("(") {
 		p.skipCatalogSchema()
+		p.skipInformationSchema()
 	}
 	first := p.tok
 	item := &ast.FromItem{}

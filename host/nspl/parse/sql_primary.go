@@ -60,6 +60,7 @@ func (p *parser) sqlPrimary() *ast.SQLExpr {
 		p.fail()
 	}
 	p.skipCatalogSchema()
+	p.skipInformationSchema()
 	return p.sqlNamed()
 }
 

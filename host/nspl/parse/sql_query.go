@@ -362,6 +362,9 @@ func (p *parser) selectList(s *ast.Select) {
 		p.expectSign("(")
 		s.Distinct, s.DistinctOn = false, p.sqlExprs(")")
 	}
+	if p.sql.interactive && p.is("FROM") && s.From == nil && !s.Distinct { // PostgreSQL's rows can have no columns
+		return
+	}
 	s.Items = p.selectItems()
 }
 
@@ -377,6 +380,9 @@ func (p *parser) selectItem() ast.SelectItem {
 	item.Expr = p.sqlExpr()
 	if item.Alias.Text == "" && (item.Expr.Kind != ast.SQLStar || p.is("AS")) {
 		item.Alias = p.alias()
+	}
+	if item.Alias.Text == "" && p.atReservedAlias() {
+		item.Alias = p.anySQLName(classNewName)
 	}
 	item.Node = p.from(start)
 	return item

@@ -127,6 +127,10 @@ func (p *parser) sqlElementType() types.Type {
 	for _, name := range offeredTypes {
 		p.expected.add(name, groupType)
 	}
+	p.skipCatalogSchema()
+	if t, found := p.catalogType(); found {
+		return t
+	}
 	p.normalizeTypeName()
 	word := p.keyword()
 	p.sql.spelling = ast.TypeSpelling{Name: spellingNames[word]}

@@ -62,6 +62,8 @@ type Options struct {
 	Shielded bool
 	// System may be nil. A plan that uses it belongs to its client, and is not cached.
 	System System
+	// OnlyCatalog is sqlapi.AdHoc.OnlyCatalog. It needs System.
+	OnlyCatalog bool
 	// Points has a relation for each result of ast.PointReads. A plan that reads one is not cached, because
 	// the name of a point may come to stand for another.
 	Points []query.PointRelation

@@ -36,6 +36,9 @@ type Plan struct {
 	usesHashMaps bool
 	// system is nil unless the query uses Options.System.
 	system System
+	// hasEffects is set if it calls a function such as pg_advisory_lock. It then projects one row at a time,
+	// so that LIMIT bounds the calls.
+	hasEffects bool
 	// points has the relations of Options.Points that the query reads, by their labels.
 	points map[ident.Name]query.PointRelation
 
@@ -164,7 +167,11 @@ func (e *Executor) compile(r request) (_ *Plan, explain sqlapi.Explainer, err er
 			return len(parameters) + len(p.literals) - 1, err
 		},
 	}
-	if options.System != nil {
+	env.AdHoc.OnlyCatalog, env.AdHoc.Intermediate = options.OnlyCatalog, r.partial
+	if options.System != nil && !r.subscription {
+		env.AdHoc.CatalogFunction = p.functionFinder(options.System)
+	}
+	if options.System != nil && !options.OnlyCatalog {
 		env.AdHoc.Session = func() sqlapi.Session {
 			p.system = options.System
 			return p.system.Session()
@@ -323,6 +330,7 @@ func (p *Plan) describe(parameters []sqlapi.Parameter, r request) {
 		}
 	}
 	var fields []types.Field
+	p.columns = make([]query.Column, 0, len(p.compiled.Columns)) // nil would mean that there are no rows
 	for i, c := range p.compiled.Columns {
 		oid := pgtypes.RefinedOID(c.Type, c.Refinement)
 		if oid == 0 && c.Origin.Length != 0 {

@@ -101,6 +101,9 @@ func (p *projection) nextPortion() (_ arrow.RecordBatch, err error) {
 	}
 	count := int(p.rest.NumRows())
 	to := runtime.PortionEnd(p.rest, p.from, count, portionDivisor*p.growth.Work)
+	if p.run.plan.hasEffects {
+		to = p.from + 1
+	}
 	rows := sliceRows(p.rest, p.from, to)
 	p.from = to
 	if to == count {

@@ -69,6 +69,8 @@ type attempt struct {
 	spools map[*sqlapi.Stage]*spool
 	// systemRows has the system relations that were read.
 	systemRows map[ident.Name]arrow.RecordBatch
+	// catalog is nil until it is needed.
+	catalog Catalog
 	// fixpoints has the queries of WITH RECURSIVE that were read.
 	fixpoints map[*recursion]*fixpoint
 	// evaluator is nil until it is needed.

@@ -23,10 +23,12 @@ type System interface {
 	Session() sqlapi.Session
 	// IsPaced reports whether the client's domain has a clock of its own.
 	IsPaced() bool
-	// Fields returns the columns of a system relation, or nil if there is none of that name.
-	Fields(relation ident.Name) []types.Field
-	// Read returns all rows of a system relation, or nil if it is empty.
-	Read(ctx context.Context, relation ident.Name) (arrow.RecordBatch, error)
+	// Relation describes a system relation, or returns nil if there is none of that name.
+	Relation(name ident.Name) *sqlapi.Relation
+	// Function is sqlapi.AdHoc.CatalogFunction.
+	Function(name string) []*sqlapi.CatalogFunction
+	// Open returns the catalog for one execution. Its memory is reserved in the account of ctx.
+	Open(ctx context.Context) Catalog
 	// Signal interrupts a session, and reports whether it was found.
 	Signal(ctx context.Context, signal sqlapi.Signal, processID int64) (bool, error)
 }
@@ -37,15 +39,15 @@ func (p *Plan) systemRelation(graph *model.Graph, system System, name ident.Name
 	if system == nil || graph.Catalog().InputKind(name) != ident.KindNone {
 		return nil
 	}
-	fields := system.Fields(name)
-	if fields == nil {
+	relation := system.Relation(name)
+	if relation == nil {
 		return nil
 	}
 	p.system = system
 	// System relations have wall-clock times. By a paced clock, every statement could seem old enough to cancel.
 	isTime := func(f types.Field) bool { return f.Type.Scalar == types.Datetime }
-	p.usesWallClock = p.usesWallClock || system.IsPaced() && slices.ContainsFunc(fields, isTime)
-	return &sqlapi.Relation{Schema: types.NewSchema(name, fields), Supplied: true, System: true}
+	p.usesWallClock = p.usesWallClock || system.IsPaced() && slices.ContainsFunc(relation.Schema.Fields(), isTime)
+	return relation
 }
 
 // scanSystem returns the selected fields of a system relation, or nil if it is empty. A query reads
@@ -53,7 +55,7 @@ func (p *Plan) systemRelation(graph *model.Graph, system System, name ident.Name
 func (r *run) scanSystem(scan *sqlapi.StoredScan) (_ arrow.RecordBatch, err error) {
 	rows, known := r.systemRows[scan.Name]
 	if !known {
-		rows, err = r.plan.system.Read(r.ctx, scan.Name)
+		rows, err = r.openCatalog().Read(r.ctx, scan.Name)
 		if rows != nil {
 			err = r.reserve(batchBytes(rows))
 		}

@@ -12,9 +12,7 @@ import (
 	"strings"
 
 	"github.com/nervix-go/nervix/host/expr/pgfunc"
-	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/nspl/ast"
-	"github.com/nervix-go/nervix/host/query/pgcatalog/syntax"
 	"github.com/nervix-go/nervix/host/query/pgtypes"
 )
 
@@ -57,11 +55,6 @@ const (
 	typeObject       objectKind = "type"
 )
 
-var aliasKinds = map[string]objectKind{
-	"regclass": classObject, "regproc": functionObject, "regprocedure": functionObject, "regrole": roleObject,
-	"regnamespace": schemaObject, "regtype": typeObject, "regoper": "operator", "regoperator": "operator",
-}
-
 type objectKey struct {
 	kind         objectKind
 	schema, name string
@@ -100,28 +93,27 @@ type attribute struct {
 	position int64
 }
 
-// A catalog has the objects that one execution sees, and the rows that it has built from them.
+// A catalog has the objects that one Reader sees.
 type catalog struct {
 	*Definitions
-	x      *execution
+	x      *Reader
 	path   []string
 	byKind map[objectKind][]*object
 	byKey  map[objectKey]*object
 	byOID  map[int64]*object
-	rows   map[*systemRelation][]row
 }
 
 // catalog loads the definitions on first use.
-func (x *execution) catalog() *catalog {
+func (x *Reader) catalog() *catalog {
 	if x.loaded != nil {
 		return x.loaded
 	}
-	definitions, err := x.session.Definitions()
+	definitions, err := x.session.Definitions(x.ctx)
 	abortOn(err)
-	x.holdToEnd(definitionsSize(definitions))
+	x.reserveDefinitions(definitions)
 	c := &catalog{
 		Definitions: definitions, x: x, byKind: map[objectKind][]*object{}, byKey: map[objectKey]*object{},
-		byOID: map[int64]*object{}, rows: map[*systemRelation][]row{}, path: x.searchPath(),
+		byOID: map[int64]*object{}, path: x.searchPath(),
 	}
 	c.addSystemObjects()
 	c.addUserObjects()
@@ -268,54 +260,6 @@ func (c *catalog) addPart(table *object, stem, relkind string) *object {
 func (c *catalog) classes(relkinds string) []*object {
 	unwanted := func(o *object) bool { return !strings.Contains(relkinds, o.relkind) }
 	return slices.DeleteFunc(slices.Clone(c.byKind[classObject]), unwanted)
-}
-
-// findObject returns the OID that a name has as a value of an alias type, or 0.
-func (x *execution) findObject(text string, alias *pgType) int64 {
-	kind := aliasKinds[alias.name]
-	if kind == typeObject {
-		name, _ := syntax.ParseType(text)
-		if t := typesByName[name]; t != nil {
-			return t.oid
-		}
-		return 0
-	}
-	c := x.catalog()
-	switch parts, _ := syntax.ParseName(text); {
-	case len(parts) == 1:
-		return c.search(kind, parts[0])
-	case len(parts) == 2, len(parts) == 3 && parts[0] == x.session.Database:
-		return c.oidOf(kind, parts[len(parts)-2], parts[len(parts)-1])
-	}
-	return 0
-}
-
-func (x *execution) mustFindObject(text string, alias *pgType) int64 {
-	oid := x.findObject(text, alias)
-	if oid == 0 && text != "-" {
-		codes := map[objectKind]fault.Code{
-			classObject: fault.QueryRelation, functionObject: fault.QueryFunction, schemaObject: fault.QuerySchema,
-		}
-		kind := aliasKinds[alias.name]
-		fail(cmp.Or(codes[kind], fault.QuerySetting), "%s %.200q does not exist", kind, text)
-	}
-	return oid
-}
-
-// objectName returns the text format of a value of an alias type.
-func (x *execution) objectName(oid int64, alias *pgType) string {
-	kind := aliasKinds[alias.name]
-	if t := typesByOID[oid]; t != nil && kind == typeObject {
-		return t.sqlName
-	}
-	switch o := x.catalog().byOID[oid]; {
-	case oid == 0:
-		return "-"
-	case o == nil || o.kind != kind:
-		return strconv.FormatInt(oid, 10)
-	default:
-		return x.catalog().shortName(o)
-	}
 }
 
 func (o *object) writable() bool { return o.relation != nil && o.relation.Writable }

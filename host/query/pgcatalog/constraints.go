@@ -41,7 +41,7 @@ func constraintRows(c *catalog, emit func(columns)) {
 			"confupdtype": " ", "confdeltype": " ", "confmatchtype": " ",
 		}
 		if o.condition == "" {
-			r["conindid"], r["conkey"] = o.parent.oid, newList(mapSlice(o.attributes, attributePosition))
+			r["conindid"], r["conkey"] = o.parent.oid, listOf(o.attributes, attributePosition)
 		} else {
 			r["conbin"], r["connoinherit"] = o.condition, false
 		}
@@ -101,7 +101,7 @@ func sequenceRows(c *catalog, emit func(columns)) {
 
 // serialSequence is pg_get_serial_sequence.
 func serialSequence(c *call) value {
-	table := c.mustFindObject(c.text(0), typesByName["regclass"])
+	table := c.mustFindObject(c.text(0), classObject)
 	for a := range c.catalog().identityColumns {
 		if a.sequence.parent.oid == table && a.name == c.text(1) {
 			return a.sequence.qualifiedName()

@@ -4,11 +4,9 @@ package pgcatalog
 
 import (
 	"context"
-	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/query/advisory"
-	"github.com/nervix-go/nervix/host/query/pgcatalog/syntax"
 )
 
 // Locks are the advisory locks of a session. See advisory.Session for the methods.
@@ -18,19 +16,19 @@ type Locks interface {
 	UnlockAll()
 }
 
-func addLockFunctions(t functionTable) {
+func addLockFunctions(t *functionTable) {
 	for suffix, shared := range map[string]bool{"": false, "_shared": true} {
 		for _, parameters := range []string{"(int8)", "(int4, int4)"} {
 			for name, inTransaction := range map[string]bool{"advisory_lock": false, "advisory_xact_lock": true} {
-				t.add("pg_"+name+suffix+parameters+" void", func(c *call) value {
+				t.addEffect("pg_"+name+suffix+parameters+" void", func(c *call) value {
 					c.acquire(shared, advisory.Options{InTransaction: inTransaction})
 					return ""
 				})
-				t.add("pg_try_"+name+suffix+parameters+" bool", func(c *call) value {
+				t.addEffect("pg_try_"+name+suffix+parameters+" bool", func(c *call) value {
 					return c.acquire(shared, advisory.Options{InTransaction: inTransaction, Try: true})
 				})
 			}
-			t.add("pg_advisory_unlock"+suffix+parameters+" bool", func(c *call) value {
+			t.addEffect("pg_advisory_unlock"+suffix+parameters+" bool", func(c *call) value {
 				return c.locks().Unlock(c.namedLock(shared))
 			})
 		}
@@ -39,20 +37,10 @@ func addLockFunctions(t functionTable) {
 	t.add("hashtextextended(text, int8) int8", func(c *call) value {
 		return int64(hashText(c.text(0), uint64(c.int(1))))
 	})
-	t.add("pg_advisory_unlock_all() void", func(c *call) value {
+	t.addEffect("pg_advisory_unlock_all() void", func(c *call) value {
 		c.locks().UnlockAll()
 		return ""
 	})
-}
-
-// CallsLockFunction reports whether a text names a function of advisory locks. Only Prepare has those.
-func CallsLockFunction(text string) bool {
-	for word := range syntax.Words(text) {
-		if strings.Contains(word, "_advisory_") && isSystemFunction(word) {
-			return true
-		}
-	}
-	return false
 }
 
 func (c *call) locks() Locks {

@@ -5,7 +5,7 @@ package pgcatalog
 import (
 	"cmp"
 	"fmt"
-	"math"
+	"strconv"
 	"strings"
 	"time"
 
@@ -14,7 +14,7 @@ import (
 	"github.com/nervix-go/nervix/host/query/pgtypes"
 )
 
-func addSessionFunctions(t functionTable) {
+func addSessionFunctions(t *functionTable) {
 	t.add("version() text", func(c *call) value {
 		number, _, _ := strings.Cut(c.setting("server_version"), " ")
 		return "PostgreSQL " + number + " (Nervix)"
@@ -26,12 +26,12 @@ func addSessionFunctions(t functionTable) {
 		first := cmp.Or(c.searchPath()...)
 		return valueIf(first != "", first)
 	})
-	t.add("current_schemas(bool) _name", func(c *call) value {
+	t.add("current_schemas(bool) name[]", func(c *call) value {
 		path := c.searchPath()
-		if c.args[0] == true {
+		if c.bool(0) {
 			path = c.catalog().implicitPath()
 		}
-		return newList(mapSlice(path, func(name string) value { return name }))
+		return textList(path)
 	})
 	t.add("obj_description(oid, name?) text", func(c *call) value { return c.catalog().byOID[c.int(0)].comment(0) })
 	t.add("col_description(oid, int4) text", func(c *call) value { return c.catalog().byOID[c.int(0)].comment(c.int(1)) })
@@ -42,53 +42,44 @@ func addSessionFunctions(t functionTable) {
 	t.add("pg_char_to_encoding(name) int4", always(int64(6)))
 	t.add("current_setting(text, bool?) text", func(c *call) value {
 		setting, err := c.session.Settings.Get(c.text(0))
-		if c.arg(1) != true {
+		if !c.bool(1) {
 			abortOn(err)
 		}
 		return valueIf(err == nil, setting)
 	})
-	t.add("set_config(text, text, bool) text", func(c *call) value {
-		abortOn(c.session.Settings.Set(c.text(0), c.text(1), c.args[2].(bool)))
+	t.addEffect("set_config(text, text, bool) text", func(c *call) value {
+		abortOn(c.session.Settings.Set(c.text(0), c.text(1), c.bool(2)))
 		return c.setting(c.text(0))
 	})
-	t.add("pg_sleep(float8) void", func(c *call) value {
-		seconds := max(0, min(c.args[0].(float64), 1e9))
+	t.addEffect("pg_sleep(float8) void", func(c *call) value {
+		seconds, _ := strconv.ParseFloat(c.text(0), 64) // it is the text of a float8
+		seconds = max(0, min(seconds, 1e9))
 		ctx, cancel := osclock.WithTimeout(c.ctx, time.Duration(seconds*float64(time.Second)))
 		defer cancel()
 		<-ctx.Done()
 		return ""
 	})
-	t.add("pg_get_keywords() setof (word text, catcode char)", func(*call) value {
-		return newList(mapSlice(pgfunc.Reserved, func(word string) value { return newList(row{word, "R"}) }))
+	t.add("pg_get_keywords() (word text, catcode char)", func(*call) value {
+		return listOf(pgfunc.Reserved, func(word string) value { return list{word, "R"} })
 	})
 }
 
-func (x *execution) setting(name string) string {
+func (x *Reader) setting(name string) string {
 	setting, err := x.session.Settings.Get(name)
 	abortOn(err)
 	return setting
 }
 
-func addObjectFunctions(t functionTable) {
-	t.addNullable("format_type(oid, int4) text", func(c *call) value {
-		if typ := typesByOID[c.int(0)]; typ != nil {
-			return typ.format(c.int(1))
+func addObjectFunctions(t *functionTable) {
+	t.add("format_type(oid, int4) text", formatType).acceptsNull = true
+	t.add("oidvectortypes(any) text", func(c *call) value {
+		oids := strings.FieldsFunc(c.text(0), func(r rune) bool { return r < '0' || r > '9' })
+		name := func(digits string) string {
+			oid, _ := strconv.ParseInt(digits, 10, 64) // one that is too large is no type either
+			return c.objectName(oid, typeObject)
 		}
-		if c.int(0) != 0 {
-			return "???"
-		}
-		return valueIf(c.args[0] != nil, "-")
+		return strings.Join(mapSlice(oids, name), ", ")
 	})
-	t.add("oidvectortypes(oidvector) text", func(c *call) value {
-		name := func(oid value) string { return c.formatValue(oid, typesByName["regtype"]) }
-		return strings.Join(mapSlice(c.list(0).items, name), ", ")
-	})
-	for _, alias := range []string{"regclass", "regtype", "regproc", "regnamespace", "regrole"} {
-		t.add("to_"+alias+"(text) "+alias, func(c *call) value {
-			oid := c.findObject(c.text(0), typesByName[alias])
-			return valueIf(oid != 0, oid)
-		})
-	}
 	t.add("pg_get_userbyid(oid) name", func(c *call) value {
 		if role := c.catalog().byOID[c.int(0)]; role != nil && role.kind == roleObject {
 			return role.name
@@ -113,7 +104,7 @@ func addObjectFunctions(t functionTable) {
 	ofObject("pg_function_is_visible(oid) bool", functionObject, visible)
 	ofObject("pg_get_viewdef(regclass, any?) text", classObject, func(_ *call, o *object) value { return o.viewDefinition() })
 	t.add("pg_get_serial_sequence(text, text) text", serialSequence)
-	t.add("pg_get_expr(pg_node_tree, oid, bool?) text", func(c *call) value { return c.args[0] })
+	t.add("pg_get_expr(text, oid, bool?) text", func(c *call) value { return c.args[0] })
 	ofObject("pg_get_constraintdef(oid, bool?) text", constraintObject, func(_ *call, o *object) value {
 		return o.constraintType() + " (" + cmp.Or(o.condition, o.columnList()) + ")"
 	})
@@ -122,7 +113,7 @@ func addObjectFunctions(t functionTable) {
 		case o.relkind != indexRelkind:
 			return nil
 		case column == 0:
-			return o.indexDefinition(c.arg(2) != true)
+			return o.indexDefinition(!c.bool(2))
 		case column > 0 && column <= len(o.attributes):
 			return pgfunc.QuoteName(o.attributes[column-1].name)
 		}
@@ -136,26 +127,32 @@ func addObjectFunctions(t functionTable) {
 		}
 		return o.function.resultType().sqlName
 	})
-	t.add("pg_size_pretty(int8) text", func(c *call) value { return prettySize(c.int(0)) })
-	t.add("pg_size_pretty(numeric) text", func(c *call) value {
-		size := c.args[0].(float64)
-		if size != float64(int64(size)) {
-			failInexact()
-		}
-		return prettySize(int64(size))
-	})
 }
 
-func prettySize(bytes int64) string {
-	size, units := float64(bytes), []string{"bytes", "kB", "MB", "GB", "TB", "PB"}
-	for math.Round(math.Abs(size)) >= 10*1024 && len(units) > 1 {
-		size, units = size/1024, units[1:]
+func formatType(c *call) value {
+	modifier := c.int(1)
+	if c.args[1] == nil {
+		modifier = -1
 	}
-	return fmt.Sprintf("%.0f %s", math.Round(size), units[0])
+	switch t := typesByOID[c.int(0)]; {
+	case t != nil:
+		return t.format(modifier)
+	case c.int(0) != 0:
+		return "???"
+	}
+	return valueIf(c.args[0] != nil, "-")
 }
 
-// TypeName returns the SQL for a type of package pgtypes. modifier is -1 for none.
+// columnTypes has a replacement for each type of the catalog that a table cannot have.
+var columnTypes = map[string]string{
+	"char": "text", "_char": "text[]", "xid": "bigint", "int2vector": "smallint[]", "oidvector": "oid[]",
+}
+
+// TypeName returns the SQL for a column that holds a type of package pgtypes. modifier is -1 for none.
 func TypeName(oid uint32, modifier int32) string {
+	if name := columnTypes[typesByOID[int64(oid)].name]; name != "" {
+		return name
+	}
 	if oid == pgtypes.BPCharOID && modifier < 0 { // "character" would have the length 1
 		return "bpchar"
 	}
@@ -178,7 +175,7 @@ func declareColumns(columns []Column) string {
 
 // addAbsentFeatures defines the functions that describe what no database here has, such as
 // triggers and partitions. Sizes are null because the catalog does not know them.
-func addAbsentFeatures(t functionTable) {
+func addAbsentFeatures(t *functionTable) {
 	for _, signature := range []string{
 		"shobj_description(oid, name?) text",
 		"pg_get_triggerdef|pg_get_ruledef(oid, bool?) text",
@@ -186,9 +183,9 @@ func addAbsentFeatures(t functionTable) {
 		"pg_get_function_sqlbody|pg_get_functiondef|pg_tablespace_location(oid) text",
 		"pg_table_size|pg_relation_size|pg_total_relation_size|pg_indexes_size(regclass) int8",
 		"pg_database_size|pg_tablespace_size(any) int8",
-		"pg_partition_ancestors(regclass) setof (relid regclass)",
-		"pg_options_to_table(_text) setof (option_name text, option_value text)",
-		"aclexplode(_aclitem) setof (grantor oid, grantee oid, privilege_type text, is_grantable bool)",
+		"pg_partition_ancestors(regclass) (relid regclass)",
+		"pg_options_to_table(text[]) (option_name text, option_value text)",
+		"aclexplode(text[]) (grantor oid, grantee oid, privilege_type text, is_grantable bool)",
 	} {
 		t.add(signature, always(nil))
 	}

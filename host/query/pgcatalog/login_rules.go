@@ -49,5 +49,5 @@ func defaultsOf(rules ident.LoginRules, role ident.Name) value {
 	if items == nil {
 		return nil
 	}
-	return newList(items)
+	return list(items)
 }

@@ -87,7 +87,7 @@ func (c *catalog) relationACL(o *object) value {
 		user := c.x.session.User
 		items = slices.Insert(items, 0, value(user+"=arwdDxt/"+user))
 	}
-	return newList(items)
+	return list(items)
 }
 
 func defaultPrivilegeRows(c *catalog, emit func(columns)) {
@@ -97,7 +97,7 @@ func defaultPrivilegeRows(c *catalog, emit func(columns)) {
 			_, oid := objectKey{kind: "default privileges", name: schema}.hashedOID(0)
 			emit(columns{
 				"oid": oid, "defaclrole": int64(ownerOID), "defaclnamespace": schemaOID, "defaclobjtype": "r",
-				"defaclacl": newList(items),
+				"defaclacl": list(items),
 			})
 		}
 	}
@@ -143,12 +143,16 @@ func (c *catalog) roleName(role value) (_ ident.Name, ok bool) {
 // A privilegeTest reports whether a role has a privilege, given in lower case, on an object.
 type privilegeTest func(c *catalog, role ident.Name, object value, privilege string) bool
 
-func addPrivilegeFunctions(t functionTable) {
+// maxListedPrivileges bounds the work for one list of privileges.
+const maxListedPrivileges = 100
+
+func addPrivilegeFunctions(t *functionTable) {
 	// add defines a function whose arguments are an optional role, the names of an object, and a list of
 	// privileges, of which one must be held.
 	add := func(names, object string, holds privilegeTest) {
 		check := func(c *call, role ident.Name, object value) value {
-			return slices.ContainsFunc(strings.SplitN(c.text(len(c.args)-1), ",", maxArguments), func(privilege string) bool {
+			privileges := strings.SplitN(c.text(len(c.args)-1), ",", maxListedPrivileges)
+			return slices.ContainsFunc(privileges, func(privilege string) bool {
 				return holds(c.catalog(), role, object, strings.ToLower(strings.TrimSpace(privilege)))
 			})
 		}

@@ -4,21 +4,30 @@ package pgcatalog
 
 import (
 	"cmp"
+	"context"
 	_ "embed"
-	"slices"
 	"strings"
 	"sync"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/memory"
+
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/sql/sqlapi"
 )
 
 // A systemRelation is a table or view of pg_catalog, information_schema or nervix. It is immutable.
 type systemRelation struct {
 	schema, name, relkind string
 	oid                   int64
-	fields                []field
 	attributes            []attribute
-	positions             map[string]int
-	// defaults has the text format of each column's default, or nil.
-	defaults row
+	// positions and defaults also cover the hidden columns.
+	positions map[string]int
+	defaults  []value
+	described *sqlapi.Relation
 }
 
 //go:embed relations.txt
@@ -32,47 +41,93 @@ func parseRelation(paragraph string) *systemRelation {
 	words := strings.Fields(paragraph)
 	r := &systemRelation{schema: words[0], name: words[1], oid: mustInt(words[2]), relkind: words[3]}
 	r.positions = map[string]int{}
-	for i, column := range words[4:] {
-		declaration, initial, hasDefault := strings.Cut(column, "=")
+	var fields []types.Field
+	layout := &ast.Layout{Logical: map[string]string{}}
+	for i, column := range append(words[4:], sqlapi.TableOIDField+":oid="+words[2], sqlapi.RowNumberField+":int8") {
+		declaration, initial, _ := strings.Cut(column, "=")
 		name, typeName, _ := strings.Cut(declaration, ":")
-		f := field{name, typesByName[typeName]}
-		if !hasDefault && (f.typ == boolType || r.relkind == "r" && f.typ.isNumber()) {
-			initial = "0"
-		}
+		t := typesByName[typeName]
 		r.positions[name] = i
-		r.fields = append(r.fields, f)
-		r.attributes = append(r.attributes, attribute{field: f, modifier: -1, position: int64(i + 1)})
-		r.defaults = append(r.defaults, valueIf(initial != "" || typeName == "char", initial))
+		r.attributes = append(r.attributes, attribute{field: field{name, t}, modifier: -1, position: int64(i + 1)})
+		r.defaults = append(r.defaults, r.parseDefault(initial, t))
+		fields = append(fields, types.Field{Name: ident.Name(name), Type: t.stored(), Optional: true})
+		layout.Logical[name] = t.logical()
+	}
+	r.attributes = r.attributes[:len(words[4:])]
+	r.described = &sqlapi.Relation{
+		Schema: types.NewSchema(ident.Name(r.name), fields), Layout: layout, Supplied: true, System: true,
 	}
 	return r
 }
 
-// findSystemRelation returns nil if there is no such relation. The default schema is pg_catalog.
-func findSystemRelation(schema, name string) *systemRelation {
+// parseDefault reads the default of a column in relations.txt, which may be empty.
+func (r *systemRelation) parseDefault(text string, t *pgType) value {
+	switch scalar := t.stored().Scalar; {
+	case scalar == types.Bool:
+		return text == "t"
+	case text == "" && t.name != "char" && (r.relkind != "r" || !scalar.Numeric()):
+		return nil
+	case scalar.Integer():
+		return mustInt(cmp.Or(text, "0"))
+	case scalar.Float():
+		return float64(mustInt(cmp.Or(text, "0")))
+	}
+	return text
+}
+
+// findRelation returns the relation with a name such as pg_class or shop.information_schema.columns, or nil.
+func findRelation(name string) *systemRelation {
+	schema, bare, qualified := strings.CutLast(name, ".")
+	if !qualified {
+		schema, bare = catalogSchema, name
+	} else if _, inDatabase, ok := strings.Cut(schema, "."); ok && isSystemSchema(inDatabase) {
+		schema = inDatabase
+	}
+	if schema == catalogSchema && !strings.HasPrefix(bare, "pg_") {
+		return nil
+	}
 	for _, r := range systemRelations() {
-		if r.name == name && r.schema == cmp.Or(schema, catalogSchema) {
+		if r.name == bare && r.schema == schema {
 			return r
 		}
 	}
 	return nil
 }
 
+// Describe returns the system relation with a name, or nil. The name must start with its schema, unless
+// that is pg_catalog. The result must not be changed.
+func Describe(name string) *sqlapi.Relation {
+	if r := findRelation(name); r != nil {
+		return r.described
+	}
+	return nil
+}
+
+// ShowsDefinitions reports whether a name is that of a system relation that shows no status.
+func ShowsDefinitions(name string) bool {
+	r := findRelation(name)
+	return r != nil && !r.showsStatus()
+}
+
 // columns has the values of a row that differ from their defaults. An int stands for an int64.
 type columns map[string]value
 
-// rowsOf builds the rows of a relation on first use.
-func (c *catalog) rowsOf(relation *systemRelation) []row {
-	rows, built := c.rows[relation]
+// Read returns all rows of a relation that Describe knows, or nil if it is empty. The caller reserves
+// their memory. It fails like Call.
+func (x *Reader) Read(ctx context.Context, name ident.Name) (_ arrow.RecordBatch, err error) {
+	defer recoverAbort(&err)
+	x.ctx = ctx
+	relation, c := findRelation(string(name)), x.catalog() // loading checks the privileges
 	generate := rowGenerators[relation.name]
-	if built || generate == nil {
-		return rows
+	if generate == nil {
+		return nil, nil
 	}
-	defaults := make(row, len(relation.fields))
-	for i, f := range relation.fields {
-		defaults[i] = c.x.cast(relation.defaults[i], textType, f.typ)
-	}
+	builder := array.NewRecordBuilder(memory.DefaultAllocator, relation.described.Schema.Arrow())
+	row := make([]value, len(relation.defaults))
+	var bytes int64
 	generate(c, func(values columns) {
-		r := slices.Clone(defaults)
+		copy(row, relation.defaults)
+		row[len(row)-1] = int64(builder.Field(0).Len())
 		for name, v := range values {
 			position, found := relation.positions[name]
 			if !found {
@@ -81,13 +136,18 @@ func (c *catalog) rowsOf(relation *systemRelation) []row {
 			if n, ok := v.(int); ok {
 				v = int64(n)
 			}
-			r[position] = v
+			row[position] = v
 		}
-		c.x.holdToEnd(rowSize(r))
-		rows = append(rows, r)
+		for i, v := range row {
+			appendValue(builder.Field(i), v)
+			bytes += int64(valueSize(v))
+		}
+		x.checkLimit(bytes)
 	})
-	c.rows[relation] = rows
-	return rows
+	if bytes == 0 {
+		return nil, nil
+	}
+	return builder.NewRecordBatch(), nil
 }
 
 // rowGenerators has the relations with rows. All others are empty.

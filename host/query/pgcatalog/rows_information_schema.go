@@ -115,7 +115,7 @@ func typeDetails(a attribute) columns {
 	case "time", "timestamp", "timestamptz", "interval":
 		return columns{"datetime_precision": 6}
 	}
-	if a.typ.class == arrayClass {
+	if a.typ.isArray() {
 		return columns{"data_type": "ARRAY"}
 	}
 	return nil

@@ -59,7 +59,7 @@ func attributeRows(c *catalog, emit func(columns)) {
 			identity, _ := a.generation()
 			emit(columns{
 				"attrelid": o.oid, "attname": a.name, "attnum": i + 1, "atttypid": a.typ.oid, "atttypmod": a.modifier,
-				"attnotnull": a.notNull && o.relkind != indexRelkind, "attndims": asInt(a.typ.class == arrayClass),
+				"attnotnull": a.notNull && o.relkind != indexRelkind, "attndims": asInt(a.typ.isArray()),
 				"attlen": a.typ.length, "attbyval": a.typ.passedByValue(), "attalign": a.typ.align,
 				"attstorage": a.typ.storage, "attcollation": a.typ.collation(), "attidentity": identity,
 				"atthasdef": c.defaultOf(a) != "" && o.relkind != indexRelkind,
@@ -73,7 +73,8 @@ func defaultRows(c *catalog, emit func(columns)) {
 	for _, o := range c.classes("r") {
 		for _, a := range o.attributes {
 			if c.defaultOf(a) != "" {
-				emit(columns{"adrelid": o.oid, "adnum": a.position, "adbin": c.defaultOf(a)})
+				_, oid := objectKey{"default", o.qualifiedName(), a.name}.hashedOID(0)
+				emit(columns{"oid": oid, "adrelid": o.oid, "adnum": a.position, "adbin": c.defaultOf(a)})
 			}
 		}
 	}
@@ -89,7 +90,7 @@ func typeRows(c *catalog, emit func(columns)) {
 			"typinput": function("in"), "typoutput": function("out"), "typreceive": function("recv"),
 			"typsend": function("send"), "typispreferred": slices.Contains(preferred, t.name),
 		}
-		if t.category == "P" || t == unknownType {
+		if t.category == "P" || t.name == "unknown" {
 			r["typtype"] = "p"
 		}
 		if t.element != nil {
@@ -113,7 +114,7 @@ func attributePosition(a attribute) value { return a.position }
 
 func indexRows(c *catalog, emit func(columns)) {
 	for _, o := range c.classes(indexRelkind) {
-		vector := func(property func(attribute) value) *list { return newVector(mapSlice(o.attributes, property)) }
+		vector := func(property func(attribute) value) list { return listOf(o.attributes, property) }
 		emit(columns{
 			"indexrelid": o.oid, "indrelid": o.parent.oid, "indisunique": o.unique, "indisprimary": o.primary,
 			"indnatts": len(o.attributes), "indnkeyatts": len(o.attributes), "indkey": vector(attributePosition),
@@ -173,8 +174,8 @@ func functionRows(c *catalog, emit func(columns)) {
 		emit(columns{
 			"oid": o.oid, "proname": o.name, "pronamespace": c.schemaOID(o.schema), "prosrc": o.name,
 			"prolang": c.oidOf(languageObject, "", f.Language), "proretset": f.ReturnsTable,
-			"prorettype": f.resultType().oid, "pronargs": len(names), "proargnames": valueIf(len(names) > 0, newList(names)),
-			"proargtypes": newVector(mapSlice(f.Parameters, func(p Column) value { return p.pgType().oid })),
+			"prorettype": f.resultType().oid, "pronargs": len(names), "proargnames": valueIf(len(names) > 0, list(names)),
+			"proargtypes": listOf(f.Parameters, func(p Column) value { return p.pgType().oid }),
 		})
 	}
 }

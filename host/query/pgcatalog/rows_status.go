@@ -22,7 +22,7 @@ func (r *systemRelation) showsStatus() bool {
 }
 
 func activityRows(c *catalog, emit func(columns)) {
-	sessions, err := c.x.session.Activity()
+	sessions, err := c.x.session.Activity(c.x.ctx)
 	abortOn(err)
 	for _, s := range sessions {
 		waitType, waitEvent := waitOf(s)
@@ -92,7 +92,7 @@ type RestorePoint struct {
 
 func restorePointRows(dropped bool) func(*catalog, func(columns)) {
 	return func(c *catalog, emit func(columns)) {
-		points, err := c.x.session.RestorePoints(dropped)
+		points, err := c.x.session.RestorePoints(c.x.ctx, dropped)
 		abortOn(err)
 		for _, p := range points {
 			row := columns{
@@ -109,7 +109,7 @@ func restorePointRows(dropped bool) func(*catalog, func(columns)) {
 }
 
 func (c *catalog) list(listing describe.Listing) []describe.Summary {
-	list, err := c.x.session.List(listing)
+	list, err := c.x.session.List(c.x.ctx, listing)
 	abortOn(err)
 	return list
 }

@@ -21,7 +21,7 @@ func (c *catalog) splitName(full string) (schema, name string) {
 
 func (c *catalog) schemaOID(name string) int64 { return c.oidOf(schemaObject, "", name) }
 
-func (x *execution) searchPath() []string {
+func (x *Reader) searchPath() []string {
 	if x.session.SearchPath == nil {
 		return []string{publicSchema}
 	}

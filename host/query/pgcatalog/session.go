@@ -3,6 +3,7 @@
 package pgcatalog
 
 import (
+	"context"
 	"time"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
@@ -10,7 +11,6 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/observe/describe"
 	"github.com/nervix-go/nervix/host/query/activity"
-	"github.com/nervix-go/nervix/host/sql/sqlapi"
 )
 
 // A Session is what a statement knows about its client.
@@ -18,25 +18,23 @@ type Session struct {
 	// User is the current role, and SessionUser the one who has logged in.
 	User, SessionUser, Database string
 	ProcessID                   uint32
-	// Now is the result of now().
-	Now      time.Time
-	Settings Settings
+	Settings                    Settings
 	// Locks is nil if the session cannot hold any.
 	Locks Locks
-	// Dialect has the time zone. In PostgreSQL's dialect, a numeric that a float cannot stand for is an error.
-	Dialect sqlapi.Dialect
+	// AllowsEffects is set if the statement may call functions that change the session.
+	AllowsEffects bool
 	// SearchPath returns the schemas in that setting that exist. If it is nil, that is only public.
 	SearchPath func() []string
-	// Definitions returns what the user may see. A statement calls it at most once, and only if it
+	// Definitions returns what the user may see. A Reader calls it at most once, and only if it
 	// reads the catalog.
-	Definitions func() (*Definitions, error)
+	Definitions func(context.Context) (*Definitions, error)
 	// Activity returns the sessions of the cluster, without the fields that the user may not see.
-	Activity func() ([]activity.Status, error)
+	Activity func(context.Context) ([]activity.Status, error)
 	// List returns the status of the relations, sources or sinks of the database.
-	List func(describe.Listing) ([]describe.Summary, error)
+	List func(context.Context, describe.Listing) ([]describe.Summary, error)
 	// RestorePoints returns those of the database, or else those of all dropped databases.
-	RestorePoints func(dropped bool) ([]RestorePoint, error)
-	// MemoryLimit bounds the bytes that a statement holds. Zero means 256 MiB.
+	RestorePoints func(ctx context.Context, dropped bool) ([]RestorePoint, error)
+	// MemoryLimit bounds the bytes of the definitions, and of each relation. Zero means 256 MiB.
 	MemoryLimit int64
 }
 

@@ -3,55 +3,65 @@
 package pgcatalog
 
 import (
-	"cmp"
-	"encoding/binary"
-	"math"
-	"slices"
 	"time"
+
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
 )
 
-// A value is nil for NULL, and otherwise has the representation of its type's class. It is immutable.
+// A value is nil for NULL, or else a bool, an int64, a float64, a string, a time.Time or a list.
 type value = any
 
-// A row has a value for each column.
-type row = []value
+// A list is an array, or a row of a function's result.
+type list []value
 
-// A list is an array of one dimension, or a record.
-type list struct {
-	items []value
-	// first is the subscript of items[0].
-	first int64
-	bytes int64
-}
-
-func newList(items []value) *list { return &list{items: items, first: 1, bytes: rowSize(items)} }
-
-func newVector(items []value) *list { return &list{items: items, bytes: rowSize(items)} }
-
-func (l *list) last() int64 { return l.first + int64(len(l.items)) - 1 }
-
-// Estimates of memory in bytes. They include the slack of growing slices and maps.
-const (
-	valueOverhead = 24
-	rowOverhead   = 64
-)
-
-func valueSize(v value) int64 {
+// valueSize estimates the memory of a value in an Arrow column, in bytes.
+func valueSize(v value) int {
+	size := 8
 	switch v := v.(type) {
 	case string:
-		return valueOverhead + int64(len(v))
-	case *list:
-		return v.bytes
-	}
-	return valueOverhead
-}
-
-func rowSize(r row) int64 {
-	size := int64(rowOverhead)
-	for _, v := range r {
-		size += valueSize(v)
+		size += len(v)
+	case list:
+		for _, item := range v {
+			size += valueSize(item)
+		}
 	}
 	return size
+}
+
+func appendValue(builder array.Builder, v value) {
+	if v == nil {
+		builder.AppendNull()
+		return
+	}
+	switch builder := builder.(type) {
+	case *array.BooleanBuilder:
+		builder.Append(v.(bool))
+	case *array.Int16Builder:
+		builder.Append(int16(v.(int64)))
+	case *array.Int32Builder:
+		builder.Append(int32(v.(int64)))
+	case *array.Int64Builder:
+		builder.Append(v.(int64))
+	case *array.Float32Builder:
+		builder.Append(float32(v.(float64)))
+	case *array.Float64Builder:
+		builder.Append(v.(float64))
+	case *array.StringBuilder:
+		builder.Append(v.(string))
+	case *array.TimestampBuilder:
+		builder.Append(arrow.Timestamp(v.(time.Time).UnixNano()))
+	case *array.ListBuilder:
+		builder.Append(true)
+		for _, item := range v.(list) {
+			appendValue(builder.ValueBuilder(), item)
+		}
+	case *array.StructBuilder:
+		builder.Append(true)
+		for i, member := range v.(list) {
+			appendValue(builder.FieldBuilder(i), member)
+		}
+	}
 }
 
 func asInt(b bool) int64 {
@@ -59,64 +69,6 @@ func asInt(b bool) int64 {
 		return 1
 	}
 	return 0
-}
-
-func asFloat(number value) float64 {
-	if n, ok := number.(int64); ok {
-		return float64(n)
-	}
-	return number.(float64)
-}
-
-// compare orders two values whose types have a common type. NULL is the greatest value.
-func compare(a, b value) int {
-	if a == nil || b == nil {
-		return cmp.Compare(asInt(a == nil), asInt(b == nil))
-	}
-	switch a := a.(type) {
-	case bool:
-		return cmp.Compare(asInt(a), asInt(b.(bool)))
-	case string:
-		return cmp.Compare(a, b.(string))
-	case time.Time:
-		return a.Compare(b.(time.Time))
-	case *list:
-		return slices.CompareFunc(a.items, b.(*list).items, compare)
-	case int64:
-		if b, ok := b.(int64); ok {
-			return cmp.Compare(a, b)
-		}
-	}
-	return cmp.Compare(asFloat(a), asFloat(b))
-}
-
-// hashKey returns a text that is the same for values that compare equal.
-func hashKey(values ...value) string { return string(appendKey(nil, values)) }
-
-func appendKey(key []byte, values []value) []byte {
-	for _, v := range values {
-		if f, ok := v.(float64); ok && f == math.Trunc(f) && math.Abs(f) < math.MaxInt64 {
-			v = int64(f)
-		}
-		switch v := v.(type) {
-		case nil:
-			key = append(key, 'n')
-		case bool:
-			key = append(key, byte(asInt(v)))
-		case int64:
-			key = binary.AppendVarint(append(key, 'i'), v)
-		case float64:
-			key = binary.AppendUvarint(append(key, 'f'), math.Float64bits(v))
-		case time.Time:
-			key = binary.AppendVarint(append(key, 't'), v.UnixMicro())
-		case string:
-			key = binary.AppendVarint(append(key, 's'), int64(len(v)))
-			key = append(key, v...)
-		case *list:
-			key = append(appendKey(append(key, '['), v.items), ']')
-		}
-	}
-	return key
 }
 
 func mapSlice[A, B any](in []A, convert func(A) B) []B {
@@ -127,9 +79,10 @@ func mapSlice[A, B any](in []A, convert func(A) B) []B {
 	return out
 }
 
-func textList(texts []string) *list {
-	return newList(mapSlice(texts, func(s string) value { return s }))
-}
+// listOf returns the array of the results of convert.
+func listOf[A any](in []A, convert func(A) value) list { return mapSlice(in, convert) }
+
+func textList(texts []string) list { return listOf(texts, func(s string) value { return s }) }
 
 // valueIf returns v if the condition holds, and otherwise NULL.
 func valueIf(condition bool, v value) value {

@@ -50,6 +50,7 @@ const (
 	NumericOID     = 1700
 	RegclassOID    = 2205
 	RegtypeOID     = 2206
+	VoidOID        = 2278
 	UUIDOID        = 2950
 	JSONBOID       = 3802
 
@@ -164,12 +165,20 @@ func TypeOf(oid uint32) (types.Type, bool) {
 
 var refinedOIDs = map[sqlapi.Refinement]uint32{
 	"timestamp": TimestampOID, "json": JSONOID, "jsonb": JSONBOID, "uuid": UUIDOID, "bpchar": BPCharOID,
+	"name": NameOID, "char": CharOID, "oid": OIDOID, "xid": XIDOID,
 }
 
 // RefinedOID returns query.Column.OID for a type with a refinement. It is 0 if OID(t) applies.
 func RefinedOID(t types.Type, refinement sqlapi.Refinement) uint32 {
-	if refinement == sqlapi.NumericText { // a parameter never has it, so RefinementOf must not find it
+	switch refinement { // RefinementOf does not find these
+	case sqlapi.NumericText:
 		return NumericOID
+	case sqlapi.Int2Vector:
+		return Int2VectorOID
+	case sqlapi.OIDVector:
+		return OIDVectorOID
+	case "void":
+		return WithElement(t, VoidOID)
 	}
 	return WithElement(t, refinedOIDs[refinement])
 }
@@ -189,6 +198,9 @@ func WithElement(t types.Type, oid uint32) uint32 {
 func RefinementOf(oid uint32) (types.Type, sqlapi.Refinement) {
 	for refinement, scalarOID := range refinedOIDs {
 		t := types.Of(cmp.Or(builtins[scalarOID].scalar, types.String))
+		if t.Scalar == types.U32 { // the compiler computes with OIDs as int8
+			t.Scalar = types.I64
+		}
 		switch scalarOID {
 		case oid:
 			return t, refinement

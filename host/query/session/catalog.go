@@ -6,50 +6,24 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"time"
 
-	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/observe/describe"
-	"github.com/nervix-go/nervix/host/query"
 	"github.com/nervix-go/nervix/host/query/activity"
 	"github.com/nervix-go/nervix/host/query/pgcatalog"
 	"github.com/nervix-go/nervix/host/query/pgcatalog/visible"
 	"github.com/nervix-go/nervix/host/registry/restorepoint"
 )
 
-func (s *session) prepareCatalog(ctx context.Context, text string, declared []query.Column) (*statement, error) {
-	prepared, err := pgcatalog.Prepare(ctx, text, declared, s.isPostgres())
-	if err != nil {
-		return nil, err
-	}
-	literalZone := cmp.Or(s.preparedZone, s.zoneName())
-	run := func(ctx context.Context, call query.Call) (query.Result, error) {
-		described := s.catalogSession(ctx)
-		described.Dialect = s.Dialect()
-		described.Dialect.LiteralZone = literalZone
-		rows, err := prepared.Run(ctx, described, call.Arguments)
-		return query.Result{Rows: rows, Command: "SELECT"}, err
-	}
-	return &statement{
-		parameters: prepared.Parameters(), columns: prepared.Columns(), run: run, selects: true,
-		approximates: prepared.ComputesFractions(),
-	}, nil
-}
-
 // catalogSession returns what the catalog needs to know for one statement.
-func (s *session) catalogSession(ctx context.Context) pgcatalog.Session {
+func (s *session) catalogSession() pgcatalog.Session {
 	return pgcatalog.Session{
 		User: string(s.role()), SessionUser: string(s.options.User), Database: s.database(),
-		ProcessID: s.options.ProcessID, Now: time.Unix(0, osclock.UTC().NS()).UTC(),
-		Settings: catalogSettings{s}, Locks: s.catalogLocks(),
+		ProcessID: s.options.ProcessID, Settings: catalogSettings{s}, Locks: s.catalogLocks(),
 		SearchPath: s.searchPath, MemoryLimit: s.config.Executor.MemoryLimit,
-		Definitions:   func() (*pgcatalog.Definitions, error) { return s.visibleDefinitions(ctx) },
-		Activity:      func() ([]activity.Status, error) { return s.visibleActivity(ctx) },
-		List:          func(listing describe.Listing) ([]describe.Summary, error) { return s.listObjects(ctx, listing) },
-		RestorePoints: func(dropped bool) ([]pgcatalog.RestorePoint, error) { return s.listRestorePoints(ctx, dropped) },
+		Definitions: s.visibleDefinitions, Activity: s.visibleActivity, List: s.listObjects, RestorePoints: s.listRestorePoints,
 	}
 }
 

@@ -41,9 +41,13 @@ func (s *session) zoneName() string { return cmp.Or(s.settings.zone, "UTC") }
 
 // currentDialect is the session's dialect, but keeps the zone of the statement's literals.
 func (p *planned) currentDialect() sqlapi.Dialect {
-	dialect := p.session.Dialect()
-	if dialect.Postgres && p.literalZone != p.session.zoneName() {
-		dialect.LiteralZone = p.literalZone
+	return p.session.dialectWithLiterals(p.literalZone)
+}
+
+func (s *session) dialectWithLiterals(zone string) sqlapi.Dialect {
+	dialect := s.Dialect()
+	if dialect.Postgres && zone != s.zoneName() {
+		dialect.LiteralZone = zone
 	}
 	return dialect
 }

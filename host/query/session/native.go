@@ -351,9 +351,6 @@ func (v *Service) startStream(
 	if err != nil {
 		return nil, nil, err
 	}
-	if namesSystemSchema(r.Text) {
-		return v.streamCatalog(ctx, r, initial, processID)
-	}
 	stmt, faults := parse.Statement(r.Text)
 	if len(faults) > 0 {
 		return nil, nil, faults
@@ -372,6 +369,9 @@ func (v *Service) startStream(
 	s.options.ProcessID = processID
 	if err := s.enterNative(ctx, r.Domain, r.Transaction); err != nil {
 		return nil, nil, err
+	}
+	if q := queryOf(stmt); q != nil && s.readsOnlyCatalog(ctx, q) && namesSchema(r.Text, "INFORMATION_SCHEMA") {
+		return s.streamCatalog(ctx, q, r)
 	}
 	p, arguments, err := s.planWithJSON(ctx, stmt, r.Text, r.Parameters)
 	if err != nil {

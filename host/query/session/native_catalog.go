@@ -7,34 +7,16 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/types"
-	"github.com/nervix-go/nervix/host/nspl/lex"
+	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/query"
-	"github.com/nervix-go/nervix/host/query/pgcatalog"
 )
 
-// namesSystemSchema reports whether a query reads only the catalog, through information_schema. Unlike the
-// PostgreSQL port, native sessions leave all other queries to the executor.
-func namesSystemSchema(text string) bool {
-	for t := lex.SQL(text, 0); t.Kind != lex.EOF; t = lex.After(text, t) {
-		if t.IsWord("INFORMATION_SCHEMA") {
-			return lex.After(text, t).Text == "." && pgcatalog.RouteOf(text, nil) == pgcatalog.Interpreter
-		}
-	}
-	return false
-}
-
-// streamCatalog is Stream for a query of the catalog.
-func (v *Service) streamCatalog(
-	ctx context.Context, r query.StreamRequest, initial *settings, processID uint32,
-) (_ []types.Field, _ query.Rows, err error) {
-	s, done := v.nativeSession(r.User, r.Domain, r.Transaction, initial)
-	defer done()
-	defer s.recoverPanic(&err)
-	s.options.ProcessID = processID
-	if err := s.enterNative(ctx, r.Domain, r.Transaction); err != nil {
-		return nil, nil, err
-	}
-	st, err := s.prepareCatalog(ctx, r.Text, nil)
+// streamCatalog is Stream for a catalogQuery. Unlike the PostgreSQL port, native sessions use that only for
+// queries of information_schema.
+func (s *session) streamCatalog(
+	ctx context.Context, stmt *ast.QueryStatement, r query.StreamRequest,
+) ([]types.Field, query.Rows, error) {
+	st, err := s.prepareCatalog(ctx, stmt, nil)
 	if err != nil {
 		return nil, nil, err
 	}

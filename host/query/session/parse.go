@@ -453,26 +453,5 @@ func (p *commandParser) fail(code fault.Code, message, hint string) {
 	p.token = lex.Token{}
 }
 
-// copySource returns the span between the parentheses of `COPY (query) ...`.
-func copySource(text string) (_ fault.Span, ok bool) {
-	first := lex.SQL(text, 0)
-	if !first.IsWord("COPY") {
-		return fault.Span{}, false
-	}
-	open := lex.After(text, first)
-	depth := 0
-	for token := open; open.IsSign("(") && token.Kind != lex.EOF; token = lex.After(text, token) {
-		if token.IsSign("(") {
-			depth++
-		} else if token.IsSign(")") {
-			depth--
-		}
-		if depth == 0 {
-			return fault.Span{Offset: open.Span.End(), Length: token.Span.Offset - open.Span.End()}, true
-		}
-	}
-	return fault.Span{}, false
-}
-
 // blankBefore replaces the start of a text with spaces, so that positions in the rest stay valid.
 func blankBefore(text string, offset int) string { return strings.Repeat(" ", offset) + text[offset:] }

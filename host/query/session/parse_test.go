@@ -42,9 +42,6 @@ func FuzzParseCommand(f *testing.F) {
 		f.Add(text)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
-		if source, ok := copySource(text); ok && text[source.End()] != ')' {
-			t.Errorf("the query of COPY ends at %d", source.End())
-		}
 		c, err := parseCommand(text)
 		if c == nil || err != nil {
 			return

@@ -4,7 +4,7 @@
 // and keeps the settings, transaction and cursors of each client.
 //
 //	SET, BEGIN, FETCH and the like     this package
-//	queries of only the catalog        package pgcatalog
+//	queries of only the catalog        package exec, over pgcatalog
 //	other queries, and SUBSCRIBE       package exec
 //	writes to tables                   package write
 //	everything else                    the control plane

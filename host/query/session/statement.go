@@ -7,15 +7,12 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
-	"github.com/nervix-go/nervix/host/nspl/parse"
 	"github.com/nervix-go/nervix/host/query"
-	"github.com/nervix-go/nervix/host/query/pgcatalog"
 )
 
 // statement implements query.Statement.
@@ -33,8 +30,6 @@ type statement struct {
 	writes bool
 	// routine is the result of isRoutine for text.
 	routine bool
-	// approximates is set for a query of the catalog's interpreter that computes fractions.
-	approximates bool
 }
 
 func (st *statement) Parameters() []query.Column { return st.parameters }
@@ -76,52 +71,15 @@ func (s *session) prepare(ctx context.Context, text string, declared []query.Col
 	case c != nil:
 		return s.prepareCommand(ctx, c, text, declared)
 	}
-	if source, ok := copySource(text); ok {
-		inner := blankBefore(text[:source.End()], source.Offset)
-		interpret := func() (*statement, error) { return s.prepareCatalogCopy(ctx, text, inner, source, declared) }
-		return s.prepareRouted(ctx, s.routeOf(ctx, inner), text, declared, interpret)
-	}
 	return s.prepareText(ctx, text, declared)
 }
 
 // prepareText prepares a statement that is not a command of the session.
 func (s *session) prepareText(ctx context.Context, text string, declared []query.Column) (*statement, error) {
-	interpret := func() (*statement, error) { return s.prepareCatalog(ctx, text, declared) }
-	route := s.routeOf(ctx, text)
-	st, err := s.prepareRouted(ctx, route, text, declared, interpret)
-	if err != nil && s.translatesNames() && isCompileError(err) { // neither route has functions with effects
+	st, err := s.prepareOrdinary(ctx, text, declared)
+	if err != nil && s.translatesNames() && isCompileError(err) { // the compiler has no functions of sequences
 		if call, err := s.prepareSequenceCall(ctx, text, declared); call != nil || err != nil {
 			return call, err
-		}
-	}
-	if err != nil && route == pgcatalog.Executor && codeOf(err) == fault.SQLName && pgcatalog.CallsLockFunction(text) {
-		return nil, query.NewError(fault.SQLUnsupported, "advisory locks work only in a query that reads no table",
-			"read the keys first, and lock them in a SELECT of its own")
-	}
-	return st, err
-}
-
-// prepareRouted follows a route. interpret prepares the statement for the interpreter of the catalog.
-func (s *session) prepareRouted(
-	ctx context.Context, route pgcatalog.Route, text string, declared []query.Column,
-	interpret func() (*statement, error),
-) (*statement, error) {
-	if route == pgcatalog.Interpreter {
-		st, err := interpret()
-		if !s.isPostgres() || pgcatalog.CallsLockFunction(text) || err == nil && !st.approximates && !readsNoRelation(text) {
-			return st, err
-		}
-		// The executor has exact numerics and more functions, but not those of the catalog.
-		exact, exactErr := s.prepareOrdinary(ctx, text, declared)
-		if exactErr != nil && isCompileError(exactErr) && (err == nil || !readsNoRelation(text)) {
-			return st, err
-		}
-		return exact, exactErr
-	}
-	st, err := s.prepareOrdinary(ctx, text, declared)
-	if err != nil && route == pgcatalog.ExecutorFirst && isCompileError(err) {
-		if interpreted, err := interpret(); err == nil {
-			return interpreted, nil
 		}
 	}
 	return st, err
@@ -137,6 +95,13 @@ func (s *session) prepareOrdinary(ctx context.Context, text string, declared []q
 		return s.prepareTableCommand(ctx, written, declared)
 	}
 	stmt := written.stmt
+	if q := queryOf(stmt); q != nil && s.readsOnlyCatalog(ctx, q) {
+		st, err := s.prepareCatalog(ctx, q, declared)
+		if c, ok := stmt.(*ast.Copy); ok && err == nil {
+			st.copy = &query.Copy{Options: c.Options}
+		}
+		return st, err
+	}
 	s.warnOfDifferences(ctx, stmt, text)
 	explain, _ := stmt.(*ast.Explain)
 	explainsQuery := explain != nil && isQuery(explain.Statement) && explain.Format != ast.FormatJSON
@@ -159,10 +124,13 @@ func (s *session) prepareOrdinary(ctx context.Context, text string, declared []q
 	return st, nil
 }
 
-func readsNoRelation(text string) bool {
-	stmt, faults := parse.Statement(text)
-	q, ok := stmt.(*ast.QueryStatement)
-	return ok && len(faults) == 0 && len(q.Query.Tables()) == 0 && ast.PointReads(q) == nil
+// queryOf returns a query, or the one whose rows a COPY sends. It returns nil for other statements.
+func queryOf(stmt ast.Statement) *ast.QueryStatement {
+	if c, ok := stmt.(*ast.Copy); ok {
+		stmt = c.Source
+	}
+	q, _ := stmt.(*ast.QueryStatement)
+	return q
 }
 
 func isQuery(stmt ast.Statement) bool {
@@ -182,32 +150,6 @@ func (s *session) usesRows(ctx context.Context, stmt ast.Statement) bool {
 		return err != nil || model.OwnerOfLetters(at.graph.Catalog(), deletion.Table.Name) == nil
 	}
 	return RunsQuery(stmt) || ast.TraitsOf(stmt).Class == ast.ClassRows
-}
-
-func (s *session) routeOf(ctx context.Context, text string) pgcatalog.Route {
-	return pgcatalog.RouteOf(text, func(name string) bool {
-		at, err := s.currentRevision(ctx, ident.RightConnect)
-		return err == nil && (at.graph.Relay(ident.Name(name)) != nil || at.graph.UDF(ident.Name(name)) != nil)
-	})
-}
-
-// prepareCatalogCopy prepares `COPY (inner) TO STDOUT`. Our parser cannot read the dialect of the catalog, so
-// it gets the statement with another query in the same place.
-func (s *session) prepareCatalogCopy(
-	ctx context.Context, text, inner string, source fault.Span, declared []query.Column,
-) (*statement, error) {
-	const placeholder = "SELECT 1"
-	padding := strings.Repeat(" ", max(0, source.Length-len(placeholder)))
-	outer, faults := parse.Statement(text[:source.Offset] + placeholder + padding + text[source.End():])
-	if len(faults) > 0 {
-		return nil, &query.Error{Diagnostics: faults}
-	}
-	st, err := s.prepareCatalog(ctx, inner, declared)
-	if err != nil {
-		return nil, err
-	}
-	st.copy = &query.Copy{Options: outer.(*ast.Copy).Options}
-	return st, nil
 }
 
 // Execute implements query.Statement.

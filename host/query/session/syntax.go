@@ -2,11 +2,7 @@
 
 package session
 
-import (
-	"context"
-
-	"github.com/nervix-go/nervix/host/query/pgcatalog"
-)
+import "context"
 
 // CheckSyntax implements query.Session.
 func (s *session) CheckSyntax(ctx context.Context, text string) error {
@@ -29,18 +25,5 @@ func (s *session) checkSyntax(ctx context.Context, text string) error {
 		return nil
 	}
 	_, err = s.parseOrdinary(text)
-	if err == nil {
-		return nil
-	}
-
-	// Queries of the catalog have a parser of their own, which accepts more.
-	catalogQuery := text
-	if source, ok := copySource(text); ok {
-		catalogQuery = blankBefore(text[:source.End()], source.Offset)
-	}
-	if s.routeOf(ctx, catalogQuery) != pgcatalog.Executor {
-		_, err := pgcatalog.Prepare(ctx, catalogQuery, nil, false)
-		return err
-	}
 	return err
 }

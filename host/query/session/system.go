@@ -7,13 +7,11 @@ import (
 	"math"
 	"strings"
 
-	"github.com/apache/arrow-go/v18/arrow"
-
 	"github.com/nervix-go/nervix/host/kernel/ident"
-	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/query"
 	"github.com/nervix-go/nervix/host/query/activity"
+	"github.com/nervix-go/nervix/host/query/exec"
 	"github.com/nervix-go/nervix/host/query/pgcatalog"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/sql/sqlapi"
@@ -24,6 +22,9 @@ import (
 // It has a copy of what it needs from the session, because a native client can read a result while
 // its session runs another statement.
 type systemAccess struct {
+	// live is the session of a catalogQuery, which runs within one call. It replaces the other fields.
+	live *session
+
 	service   *Service
 	user      ident.Name
 	serial    uint64
@@ -69,19 +70,35 @@ func (a *systemAccess) Session() sqlapi.Session {
 }
 
 // IsPaced implements exec.System.
-func (a *systemAccess) IsPaced() bool {
-	d := a.service.config.Control.State().Domains[a.domain]
+func (a *systemAccess) IsPaced() bool { return a.client().isPaced() }
+
+func (a *systemAccess) client() *session {
+	if a.live != nil {
+		return a.live
+	}
+	return a.detached()
+}
+
+func (s *session) isPaced() bool {
+	d := s.config.Control.State().Domains[s.domain]
 	return d != nil && d.Pace == registry.Paced
 }
 
-// Fields implements exec.System.
-func (a *systemAccess) Fields(relation ident.Name) []types.Field {
-	return pgcatalog.Fields(string(relation))
+// Relation implements exec.System.
+func (a *systemAccess) Relation(name ident.Name) *sqlapi.Relation {
+	return pgcatalog.Describe(string(name))
 }
 
-// Read implements exec.System.
-func (a *systemAccess) Read(ctx context.Context, relation ident.Name) (arrow.RecordBatch, error) {
-	return pgcatalog.Scan(ctx, a.detached().catalogSession(ctx), string(relation))
+// Function implements exec.System.
+func (a *systemAccess) Function(name string) []*sqlapi.CatalogFunction {
+	return pgcatalog.FindFunction(name)
+}
+
+// Open implements exec.System.
+func (a *systemAccess) Open(ctx context.Context) exec.Catalog {
+	client := a.client().catalogSession()
+	client.AllowsEffects = a.live != nil
+	return pgcatalog.NewReader(ctx, client)
 }
 
 // Signal implements exec.System.
@@ -101,5 +118,5 @@ func (a *systemAccess) Signal(ctx context.Context, signal sqlapi.Signal, process
 
 // isUserRelation reports whether an operand of FROM cannot be a system relation.
 func isUserRelation(item *ast.FromItem) bool {
-	return pgcatalog.Fields(strings.ToLower(item.Name.Text)) == nil
+	return pgcatalog.Describe(strings.ToLower(item.Name.Text)) == nil
 }

@@ -179,6 +179,7 @@ func (p *planner) literalText(e *ast.SQLExpr, column int) (_ string, ok bool) {
 	switch {
 	case refinesType(definition.TypeNames):
 	case p.dialect.Postgres && spelling.HasLength && (len(text) > spelling.Length || spelling.Name != ""):
+	case p.dialect.Postgres && (spelling.Name == "NAME" || spelling.Name == "OID"):
 	case p.dialect.LiteralZone != "" && t.Has(types.Datetime):
 	case p.isBareNumeric(column) && !holdsDigits(t, text):
 	case e.Kind == ast.SQLString && (p.postgres || t.Scalar == types.String),

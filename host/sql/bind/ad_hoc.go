@@ -43,7 +43,7 @@ func (b *Binder) AdHoc(q *ast.Query) (bound AdHoc) {
 	writtenKeys := len(s.order)
 	bound.InOrder = len(s.order) == 0 && (isSeries(s.node) || isValues(s.node))
 	if !bound.InOrder {
-		s.order = s.rowOrder()
+		s.order = append(s.rowOrder(), b.catalogOrder(s)...)
 	}
 
 	if !b.postgres() {
@@ -54,10 +54,11 @@ func (b *Binder) AdHoc(q *ast.Query) (bound AdHoc) {
 			s.bindings[i].value = plan.Null(plan.TypeOf(types.String))
 		}
 	}
+	b.catalogResults(s)
 	for _, selected := range s.bindings {
 		bound.Sensitive = append(bound.Sensitive, selected.value.HasSensitivePart())
 		bound.Signals = append(bound.Signals, b.signalOf(selected))
-		bound.Origins = append(bound.Origins, b.origins[selected.value.Column])
+		bound.Origins = append(bound.Origins, b.originOf(selected))
 	}
 	bound.NumericText = b.numericsAsText(s)
 	bound.Query = b.result(s, true)

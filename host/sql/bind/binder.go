@@ -26,6 +26,8 @@ type Binder struct {
 	final bool
 	// signals has the positions of the calls that allowSignals has found.
 	signals []fault.Span
+	// catalogRows has the sqlapi.RowNumberField of each scan of a system relation.
+	catalogRows []*plan.Column
 
 	joins, steps, volatileColumns int
 }

@@ -30,6 +30,8 @@ func (c *clause) call(e *ast.SQLExpr) *plan.Expr {
 		prefixed := *e
 		prefixed.Text = ast.UDFPrefix + e.Text
 		e = &prefixed
+	case c.callsCatalog(e):
+		return c.catalogCall(e)
 	case c.isMonitoringCall(e):
 		return c.monitoringCall(e)
 	case e.IsCall(wallClockFunctions...):
@@ -38,6 +40,8 @@ func (c *clause) call(e *ast.SQLExpr) *plan.Expr {
 		return c.signalTarget(e)
 	case len(e.Args) == 0 && c.sessionValue(e.Text) != nil:
 		return c.sessionValue(e.Text)
+	case e.IsCall("current_setting") && c.isConstantSetting(e.Args):
+		return c.currentSetting(e.Args)
 	case scalar.IsAggregate(e.Text):
 		return c.aggregateOwner(e).aggregate(e)
 	case scalar.IsWindowFunction(e.Text):

@@ -60,6 +60,9 @@ func (c *clause) cast(e *ast.SQLExpr) *plan.Expr {
 		c.storedOperand = e.Args[0]
 	}
 	x := c.expression(e.Args[0])
+	if converted := c.aliasCast(e, x); converted != nil {
+		return converted
+	}
 	if e.Text != "try_cast" {
 		x = c.InferExactly(x, castTarget(e))
 	} else {

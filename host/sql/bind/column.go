@@ -114,7 +114,13 @@ func (c *clause) unnamedColumn(visible []binding, name ast.SQLName) *plan.Expr {
 		if value := c.sessionValue(name.Text); value != nil {
 			return value
 		}
+		if c.IsCatalogFunction(name.Text) {
+			return c.CatalogFunction(name.Text)
+		}
 		return c.Function(name.Text)
+	}
+	if name.Text == "user" && c.Dialect.Postgres && c.IsCatalogFunction(name.Text) {
+		return c.CatalogFunction(name.Text)
 	}
 	return visible[c.mustLookUp(visible, "", name)].value
 }

@@ -81,6 +81,7 @@ func (b *Binder) namedTable(name ast.SQLName, with *namedQuery) *scope {
 	}
 	if b.isSystemRelation(name) {
 		s := b.stored(name)
+		b.systemRows(s, b.env.AdHoc.Relation(objectName(name)))
 		withoutSchema := name.Text[strings.LastIndexByte(name.Text, '.')+1:]
 		b.rename(s, withoutSchema, nil)
 		return s
@@ -98,7 +99,7 @@ func (b *Binder) namedTable(name ast.SQLName, with *namedQuery) *scope {
 		}
 	}
 	for _, prefix := range []string{"information_schema.", "pg_catalog.", "nervix.", "pg_stat_activity"} {
-		if strings.HasPrefix(name.Text, prefix) && (b.env.AdHoc == nil || b.env.AdHoc.Session == nil) {
+		if strings.HasPrefix(name.Text, prefix) && !b.hasClient() {
 			b.Fail(fault.SQLUnsupported, "reading the catalog is not supported in this query", "use SHOW or DESCRIBE")
 		}
 	}

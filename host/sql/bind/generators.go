@@ -64,6 +64,8 @@ func (b *Binder) tableFunction(item *ast.FromItem, around enclosing) *scope {
 	case e.Names != nil || e.Distinct:
 		b.Fail(fault.SQLUnsupported, "options of the table function "+c.name+" are not supported",
 			"remove them; UNNEST takes options in SELECT")
+	case b.isCatalogTable(e):
+		values = c.catalogTable(s, e)
 	case b.Dialect.Postgres && scalar.ReturnsSet(e.Text):
 		values = c.postgresTableFunction(s, e)
 	case e.IsCall("range", "generate_series"):

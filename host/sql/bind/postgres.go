@@ -91,8 +91,10 @@ func matchesArray(e *ast.SQLExpr) bool {
 		(e.Args[1].IsCall("any") || e.Args[1].IsCall("all")) && len(e.Args[1].Args) == 1
 }
 
-func (c *clause) matchArray(e *ast.SQLExpr) *plan.Expr {
-	return c.PostgresMatchArray(e.Text, e.Args[1].IsCall("all"), c.expression(e.Args[0]), c.expression(e.Args[1].Args[0]))
+// matchArray binds such an operator. opposite exchanges ANY and ALL.
+func (c *clause) matchArray(e *ast.SQLExpr, opposite bool) *plan.Expr {
+	all := e.Args[1].IsCall("all") != opposite
+	return c.PostgresMatchArray(e.Text, all, c.expression(e.Args[0]), c.expression(e.Args[1].Args[0]))
 }
 
 // intervalArguments returns those of make_interval in the order of its parameters.
@@ -168,9 +170,9 @@ func (c *clause) postgresOperator(e *ast.SQLExpr) *plan.Expr {
 	case e.Text == "is null":
 		return c.postgresNullTest(e.Args[0], false)
 	case matchesArray(e):
-		return c.matchArray(e)
-	case e.Text == "not" && matchesArray(e.Args[0]): // NOT LIKE, which applies to each pattern, has the same tree
-		c.RejectInPostgres("NOT with a pattern and ANY or ALL", "write (s LIKE ANY (patterns)) = false")
+		return c.matchArray(e, false)
+	case e.Text == "not" && matchesArray(e.Args[0]) && e.Span.Offset == e.Args[0].Span.Offset:
+		return c.Operator("not", c.matchArray(e.Args[0], true)) // NOT LIKE, unlike a leading NOT, applies to each pattern
 	case e.NotNullTest:
 		return c.postgresNullTest(e.Args[0].Args[0], true)
 	case e.Args[0].IsCall("row"):
@@ -192,15 +194,16 @@ func (c *clause) postgresCall(e *ast.SQLExpr) *plan.Expr {
 	name := postgresFunctionName(e)
 	switch {
 	case e.Over != nil, c.callsUserFunction(e), c.isSignal(e), len(e.Args) == 0 && c.sessionValue(name) != nil,
-		c.isMonitoringCall(e), e.IsCall(wallClockFunctions...),
+		c.isMonitoringCall(e), e.IsCall(wallClockFunctions...), c.callsCatalog(e),
+		name == "current_setting" && c.isConstantSetting(e.Args),
 		scalar.IsWindowFunction(name), e.IsCall("unnest"), strings.HasPrefix(name, ast.UDFPrefix):
 		return nil
 	case e.IsCall("grouping"):
 		return c.Cast(c.call(e), plan.TypeOf(types.I32))
 	case scalar.IsPostgresAggregate(name), scalar.IsAggregate(name):
 		return c.aggregateOwner(e).aggregate(e)
-	case name == "current_setting" && c.env.AdHoc != nil && c.env.AdHoc.Session != nil:
-		return c.currentSetting(e.Args)
+	case name == "row" && len(e.Args) > 0 && c.ReadsOnlyCatalog():
+		return c.namedCall("struct_pack", c.rowColumns(e))
 	case name == "make_interval" && len(e.Names) == len(e.Args):
 		return c.PostgresFunction(name, c.intervalArguments(e)...)
 	case e.Names != nil || e.Distinct || e.Filter != nil || e.OrderBy != nil || e.IgnoreNulls:
@@ -209,6 +212,9 @@ func (c *clause) postgresCall(e *ast.SQLExpr) *plan.Expr {
 		return c.postgresSetValue(e)
 	case name == "list_slice" && e.Callee.Text == "" && len(e.Args) == 3:
 		args := c.expressions(e.Args)
+		if e.Args[1].Span.Offset == e.Span.Offset && args[0].Type.Bounds != plan.FromOne { // the parser has supplied a 1
+			args[1] = nil
+		}
 		if e.Args[2].Implied {
 			args[2] = nil
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/sql/scalar"
 )
 
 // defaultName returns the name of a selected column without an alias. position counts from 1.
@@ -64,7 +65,7 @@ func postgresName(e *ast.SQLExpr) (name string, strong bool) {
 		return "interval", false
 	case e.Kind == ast.SQLSubquery && e.Text != "scalar":
 		return e.Text, true
-	case e.Kind == ast.SQLSubquery:
+	case e.Kind == ast.SQLSubquery && len(e.Query.Selects[0].Items) > 0:
 		item := e.Query.Selects[0].Items[0]
 		name, _ = postgresName(item.Expr)
 		return cmp.Or(item.Alias.Text, name), true
@@ -73,6 +74,8 @@ func postgresName(e *ast.SQLExpr) (name string, strong bool) {
 		return inherit(e.Args[len(e.Args)-1], "case")
 	case e.Text == "list":
 		return "array", true
+	case e.Text == "index" && e.Args[1].Kind == ast.SQLString && e.Args[1].Span.End() == e.Span.End():
+		return e.Args[1].Text, true // (x).name
 	case e.Text == "index":
 		return postgresName(e.Args[0])
 	}
@@ -105,6 +108,9 @@ func postgresTypeName(e *ast.SQLExpr) string {
 		return strings.ToLower(name)
 	case "INTEGER":
 		return "int4"
+	}
+	if _, inCatalog := scalar.CatalogType(e.Spelling); inCatalog {
+		return strings.ToLower(strings.Trim(e.Spelling.Name, `"`))
 	}
 	if e.Spelling.Name == "CHAR" {
 		return "bpchar"

@@ -37,6 +37,7 @@ func (b *Binder) unlimited(q *ast.Query, around enclosing) *scope {
 // subquery binds a query that stands for a table.
 func (b *Binder) subquery(q *ast.Query, around enclosing) *scope {
 	s := b.query(q, around)
+	b.keepEffects(s)
 	b.materialize(s, needsOwnStep)
 	if around.outer != nil {
 		b.rejectCorrelatedRandom(q, s)

@@ -101,7 +101,10 @@ func (c *clause) selectList(items []ast.SelectItem) {
 			})
 		}
 	}
-	if len(c.selected) == 0 {
+	if len(items) == 0 && !c.Dialect.Postgres {
+		c.Fail(fault.SyntaxUnexpected, "SELECT needs a column", "write SELECT * or SELECT 1")
+	}
+	if len(items) > 0 && len(c.selected) == 0 {
 		c.Fail(fault.SQLName, "EXCLUDE leaves no column", "select at least one")
 	}
 }

@@ -19,18 +19,24 @@ func (b *Binder) sessionValue(name string) *plan.Expr {
 	if b.env.AdHoc == nil || b.env.AdHoc.Session == nil {
 		return nil
 	}
+	asName := func(text *plan.Expr) *plan.Expr {
+		if !b.Dialect.Postgres {
+			return text
+		}
+		return text.With(func(e *plan.Expr) { e.Type.Logical = plan.Name })
+	}
 	switch name {
 	case "current_user", "current_role":
-		return plan.String(b.env.AdHoc.Session().Role)
+		return asName(plan.String(b.env.AdHoc.Session().Role))
 	case "session_user":
-		return plan.String(b.env.AdHoc.Session().User)
+		return asName(plan.String(b.env.AdHoc.Session().User))
 	case "current_database", "current_catalog":
-		return plan.String(b.env.AdHoc.Session().Database)
+		return asName(plan.String(b.env.AdHoc.Session().Database))
 	case "current_schema":
 		if path := b.env.AdHoc.Session().SearchPath; len(path) > 0 {
-			return plan.String(path[0])
+			return asName(plan.String(path[0]))
 		}
-		return plan.Null(plan.TypeOf(types.String))
+		return asName(plan.Null(plan.TypeOf(types.String)))
 	case "pg_backend_pid":
 		if b.Dialect.Postgres {
 			return b.PostgresNumber(fmt.Sprint(b.env.AdHoc.Session().ProcessID))
@@ -40,11 +46,19 @@ func (b *Binder) sessionValue(name string) *plan.Expr {
 	return nil
 }
 
-// currentSetting binds current_setting in an ad-hoc query that has a client. Its arguments are constants.
+// hasClient reports whether the query is that of a client, who can read the catalog.
+func (b *Binder) hasClient() bool {
+	return b.env.AdHoc != nil && (b.env.AdHoc.Session != nil || b.ReadsOnlyCatalog())
+}
+
+// isConstantSetting reports whether currentSetting binds a call of current_setting with these arguments.
+func (b *Binder) isConstantSetting(args []*ast.SQLExpr) bool {
+	return b.env.AdHoc != nil && b.env.AdHoc.Session != nil && len(args) > 0 && args[0].Kind == ast.SQLString &&
+		(len(args) == 1 || len(args) == 2 && args[1].Kind == ast.SQLBool)
+}
+
+// currentSetting returns the value of a setting as a constant.
 func (b *Binder) currentSetting(args []*ast.SQLExpr) *plan.Expr {
-	if len(args) == 0 || len(args) > 2 || args[0].Kind != ast.SQLString || len(args) == 2 && args[1].Kind != ast.SQLBool {
-		b.RejectInPostgres("this call of current_setting", "write current_setting('name') or current_setting('name', true)")
-	}
 	setting := b.env.AdHoc.Session().Setting
 	if setting == nil {
 		return plan.Null(plan.TypeOf(types.String))
@@ -61,9 +75,8 @@ func (b *Binder) currentSetting(args []*ast.SQLExpr) *plan.Expr {
 
 // isMonitoringCall reports whether monitoringCall binds e. Only the queries of a client have these functions.
 func (b *Binder) isMonitoringCall(e *ast.SQLExpr) bool {
-	hasClient := b.env.AdHoc != nil && b.env.AdHoc.Session != nil
 	isPlain := len(e.Args) == 1 && !e.Distinct && e.Filter == nil && e.OrderBy == nil
-	return hasClient && isPlain && e.IsCall("pg_size_pretty", "pg_blocking_pids")
+	return b.hasClient() && isPlain && e.IsCall("pg_size_pretty", "pg_blocking_pids")
 }
 
 func (c *clause) monitoringCall(e *ast.SQLExpr) *plan.Expr {

@@ -27,7 +27,11 @@ func (b *Binder) setOperations(q *ast.Query, around enclosing) *scope {
 		operands = append(operands, s)
 		op := sel.Operator
 		if want := len(operands[0].bindings); len(s.bindings) != want && !op.ByName {
-			b.FailAt(sel.Span, fault.SQLType,
+			code := fault.SQLType
+			if b.ReadsOnlyCatalog() {
+				code = fault.SyntaxUnexpected
+			}
+			b.FailAt(sel.Span, code,
 				fmt.Sprintf("this SELECT has %d columns, and the first one of the %s has %d",
 					len(s.bindings), op.Keyword, want),
 				"select the same number, with NULL for those that are missing")

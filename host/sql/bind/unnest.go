@@ -189,6 +189,7 @@ func (b *Binder) hasSeveralLists(sel *ast.Select, orderBy []ast.SortKey) bool {
 	for _, root := range []any{sel.Items, sel.GroupBy, sel.DistinctOn, orderBy} {
 		inspectParts(root, func(part *ast.SQLExpr) bool {
 			returnsSet := b.Dialect.Postgres && part.Kind == ast.SQLCall && scalar.ReturnsSet(part.Text)
+			returnsSet = returnsSet || part.Kind == ast.SQLCall && b.CatalogReturnsSet(part.Text)
 			if returnsSet || part.IsCall(unnestFunctions...) || part.Kind == ast.SQLColumns {
 				count++
 			}

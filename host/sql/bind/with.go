@@ -19,12 +19,18 @@ type namedQuery struct {
 	around enclosing
 	// shared is the result that all uses read, or nil if each binds the query again.
 	shared *scope
+	// omitted is nil unless the query is a result of Binder.unrolled.
+	omitted *ast.Query
 }
 
 // declare adds the named queries of q to those that are visible.
 func (b *Binder) declare(q *ast.Query, around enclosing) enclosing {
 	for i, named := range q.With {
 		b.Spend()
+		var omitted *ast.Query
+		if named.Recursive && b.ReadsOnlyCatalog() {
+			named, omitted = b.unrolled(q.With, i)
+		}
 		if named.Recursive { // the executor of ad-hoc queries has replaced those that it supports
 			b.FailAt(named.Name.Span, fault.SQLUnsupported, "WITH RECURSIVE is not supported here",
 				"it can only begin an ad-hoc statement or a plain view over stored rows; "+
@@ -37,7 +43,7 @@ func (b *Binder) declare(q *ast.Query, around enclosing) enclosing {
 		if slices.ContainsFunc(q.With[:i], func(other ast.NamedQuery) bool { return other.Name.Text == named.Name.Text }) {
 			b.FailAt(named.Name.Span, fault.SQLName, "WITH defines `"+named.Name.Text+"` twice", "rename one")
 		}
-		around.with = &namedQuery{NamedQuery: named, owner: q, around: around}
+		around.with = &namedQuery{NamedQuery: named, owner: q, around: around, omitted: omitted}
 	}
 	return around
 }
@@ -74,6 +80,9 @@ func (b *Binder) readNamedQuery(n *namedQuery) *scope {
 		return b.share(n.shared)
 	}
 	s := b.subquery(n.Query, n.around)
+	if n.omitted != nil {
+		b.rejectOmittedRounds(s, n)
+	}
 	b.rename(s, "", n.Columns[:min(len(n.Columns), len(s.bindings))])
 	if !isVolatile(s.node) || n.mentions() < 2 || !plan.OuterColumns(s.node).Empty() {
 		return s

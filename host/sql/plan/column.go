@@ -15,6 +15,8 @@ type Type struct {
 	types.Type
 	// Logical refines the type or, in a list or map, the type of its innermost elements.
 	Logical Logical
+	// Bounds belongs to the outermost list.
+	Bounds Bounds
 	// memberTypes refines the members, if those innermost elements are structs. It may be nil.
 	memberTypes []Type
 	// IntegerKeys marks a map whose keys are the texts of integers, as in the result of histogram.
@@ -55,7 +57,15 @@ var refinements = map[Logical]sqlapi.Refinement{
 }
 
 // Refinement returns what clients of PostgreSQL's dialect need to know beside the stored type.
-func (t Type) Refinement() sqlapi.Refinement { return refinements[t.Logical] }
+func (t Type) Refinement() sqlapi.Refinement {
+	switch {
+	case t.Bounds == Vector && t.Logical == OID:
+		return sqlapi.OIDVector
+	case t.Bounds == Vector:
+		return sqlapi.Int2Vector
+	}
+	return refinements[t.Logical]
+}
 
 // TypeOf returns the type of a scalar that is neither optional nor sensitive.
 func TypeOf(s types.Scalar) Type { return Type{Type: types.Of(s)} }

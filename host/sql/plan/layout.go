@@ -7,6 +7,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/sql/sqlapi"
 )
 
 // dialect is the ast.Layout.Dialect of this compiler. Dialect 1 introduced DATE, TIME and INTERVAL fields.
@@ -31,6 +32,9 @@ func recordLogical(layout *ast.Layout, key string, t Type) {
 	if name, ok := storedLogicals[t.Logical]; ok {
 		layout.Logical[key] = name
 	}
+	if t.Bounds == Vector {
+		layout.Logical[key] = string(t.Refinement())
+	}
 	for i, member := range t.memberTypes {
 		recordLogical(layout, key+"."+strconv.Itoa(i), member)
 	}
@@ -47,6 +51,12 @@ func restoreLogical(layout *ast.Layout, key string, t Type) Type {
 		if layout.Logical[key] == name {
 			t.Logical = logical
 		}
+	}
+	switch sqlapi.Refinement(layout.Logical[key]) {
+	case sqlapi.OIDVector:
+		t.Logical, t.Bounds = OID, Vector
+	case sqlapi.Int2Vector:
+		t.Bounds = Vector
 	}
 	innermost := t.Type
 	for innermost.Elem != nil {

@@ -34,6 +34,7 @@ func StructOf(names []string, members []Type) Type {
 func (t Type) Element() Type {
 	t.Optional = t.Scalar == types.List || t.Scalar == types.Map
 	t.Type = t.Item()
+	t.Bounds = FromOne
 	return t
 }
 
@@ -51,7 +52,7 @@ func (t Type) Member(index int) (member Type) {
 // Identical reports whether two types and all their logical types are equal. It ignores Optional and
 // Sensitive.
 func (t Type) Identical(other Type) bool {
-	if !t.Equal(other.Type) || t.Logical != other.Logical {
+	if !t.Equal(other.Type) || t.Logical != other.Logical || t.Bounds != other.Bounds {
 		return false
 	}
 	for i := range t.Members {

@@ -68,6 +68,9 @@ func variesAtRunTime(e *plan.Expr) bool {
 	if e.Op == plan.OpCall && (strings.HasPrefix(e.Text, ast.UDFPrefix) || e.Text == "lookup_hash_map") {
 		return true
 	}
+	if e.Op == plan.OpCall && e.Text == expr.CatalogKernel {
+		return true
+	}
 	return e.Op == plan.OpColumn || e.Op == plan.OpNow || e.Op == plan.OpArgument || e.Volatile
 }
 

@@ -29,7 +29,7 @@ func init() {
 		integers = "int2 int4 int8"
 		exact    = integers + " numeric"
 		numbers  = exact + " float4 float8"
-		ordered  = numbers + " text date time timestamp timestamptz interval"
+		ordered  = numbers + " text oid date time timestamp timestamptz interval"
 	)
 	same := func(a aggregation) *plan.Expr { return a.compute(a.written.Function, a.written.Args...) }
 	every := func(a aggregation) *plan.Expr { return a.compute("bool_and", a.written.Args...) }
@@ -75,7 +75,13 @@ func (a aggregation) postgres() *plan.Expr {
 		a.RejectInPostgres("a random FILTER", "select its condition in a subquery")
 	}
 	args[0] = a.PostgresUnify(args[0])[0]
-	if f.accepts != "" && !slices.Contains(strings.Fields(f.accepts), string(pgTypeOf(args[0].Type))) {
+	accepts := func(x *plan.Expr) bool {
+		return f.accepts == "" || slices.Contains(strings.Fields(f.accepts), string(pgTypeOf(x.Type)))
+	}
+	if !accepts(args[0]) {
+		args[0] = WithoutCatalogType(args[0])
+	}
+	if !accepts(args[0]) {
 		a.rejectPostgresCall(name, args)
 	}
 	if a.written.Distinct {

@@ -13,7 +13,7 @@ import (
 	"github.com/nervix-go/nervix/host/sql/plan"
 )
 
-// Arrays have one dimension, which starts at 1.
+// Arrays have one dimension, which starts at 1 except in the catalog; see plan.Bounds.
 func init() {
 	registerPostgres([]pgFunction{
 		{"cardinality(array) int4", sameAs("len")},
@@ -62,7 +62,7 @@ func (b *Builder) pgArray(elements []*plan.Expr) *plan.Expr {
 }
 
 func (b *Builder) requireArrayElement(x *plan.Expr) {
-	if x.Type.IsNested() {
+	if x.Type.IsNested() && !(x.Is(types.Struct) && b.ReadsOnlyCatalog()) {
 		b.RejectInPostgres("an array of arrays or records", "use jsonb")
 	}
 	if isChar(x) {
@@ -75,6 +75,9 @@ func onArrays(build buildFunc) buildFunc {
 	return unified(func(b *Builder, args []*plan.Expr) *plan.Expr {
 		if t := pgTypeOf(args[0].Type); !t.isArray() {
 			b.Fail(fault.SQLType, "expected an array, found "+string(t), castHint)
+		}
+		for i, x := range args {
+			args[i] = withBounds(x, plan.FromOne)
 		}
 		return build(b, args)
 	})
@@ -100,15 +103,16 @@ func (b *Builder) pgSubscript(x, i *plan.Expr) *plan.Expr {
 	case !isList(x):
 		b.RejectInPostgres("a subscript of "+string(pgTypeOf(x.Type)), "")
 	}
-	return b.index(x, b.pgAtLeast(i, 0))
+	return b.index(withBounds(x, plan.FromOne), b.pgAtLeast(b.pgPosition(x, i), 0))
 }
 
-// PostgresSlice is x[from:to]. to is nil if it is omitted.
+// PostgresSlice is x[from:to]. A bound is nil if it is omitted.
 func (b *Builder) PostgresSlice(x, from, to *plan.Expr) *plan.Expr {
 	if !pgTypeOf(x.Type).isArray() {
 		b.RejectInPostgres("a slice of "+string(pgTypeOf(x.Type)), "")
 	}
-	return b.Function("list_slice", x, b.pgAtLeast(from, 1), b.pgAtLeast(cmp.Or(to, plan.Integer(math.MaxInt32)), 0))
+	from, to = cmp.Or(b.pgPosition(x, from), plan.Integer(1)), cmp.Or(b.pgPosition(x, to), plan.Integer(math.MaxInt32))
+	return b.Function("list_slice", withBounds(x, plan.FromOne), b.pgAtLeast(from, 1), b.pgAtLeast(to, 0))
 }
 
 // pgAtLeast limits a position, because a negative one would count from the end.
@@ -126,6 +130,7 @@ func (b *Builder) pgAny(op string, x, array *plan.Expr) *plan.Expr {
 	if !pgTypeOf(array.Type).isArray() {
 		b.Fail(fault.SQLType, "ANY and ALL need an array or a subquery", castHint)
 	}
+	array = withBounds(array, plan.FromOne)
 	compared := b.PostgresCompared(x, plan.Null(array.Type.Element()))[0]
 	if pgTypeOf(compared.Type) != pgTypeOf(array.Type).element() {
 		array = b.transform(array, func(element *plan.Expr) *plan.Expr { return b.PostgresCompared(x, element)[1] })

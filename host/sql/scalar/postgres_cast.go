@@ -4,6 +4,7 @@ package scalar
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/nervix-go/nervix/host/expr/pgfunc"
 	"github.com/nervix-go/nervix/host/kernel/decimal"
@@ -28,7 +29,10 @@ func (b *Builder) PostgresCast(x *plan.Expr, to plan.Type, length int, assigned 
 	if b.MayOverflow(x) && x.Type.Identical(to) && !isPadded(x) { // later operations must keep the written type
 		return b.beforeRounding(x, int(to.Scale))
 	}
-	x = b.pgCast(x, to)
+	if to.Bounds == plan.Vector || x.Type.Bounds != plan.FromOne && to.IsList() && !assigned {
+		return b.pgCastVector(b.pgInfer(x, to), to)
+	}
+	x = b.pgFitCatalogType(b.pgCast(x, to), pgTypeOf(x.Type), assigned)
 	switch {
 	case length > 0 && target == "bpchar":
 		fitted := b.PostgresCast(x, pgTypes["text"], length, assigned)
@@ -87,6 +91,8 @@ func (b *Builder) pgCast(x *plan.Expr, to plan.Type) *plan.Expr {
 		return x
 	case from == pgRecord && target.isJSON():
 		return b.pgCast(b.pgToJSON(x), to)
+	case x.Is(types.Struct) && target == "text" && b.ReadsOnlyCatalog():
+		return b.pgRowText(x)
 	case from == pgRecord, target == pgRecord: // rejected below
 	case from == pgUnknown && b.Dialect.LiteralZone != "":
 		defer func(outer string) { b.Dialect.Zone = outer }(b.Dialect.Zone)
@@ -102,6 +108,8 @@ func (b *Builder) pgCast(x *plan.Expr, to plan.Type) *plan.Expr {
 		return b.pgInput(x, to)
 	case from.isArray() && target.isArray():
 		return b.transform(x, func(element *plan.Expr) *plan.Expr { return b.pgCast(element, to.Element()) })
+	case x.Type.Logical.IsCatalog(), to.Logical.IsCatalog():
+		return b.pgCastCatalog(x, to)
 	case from.isNumber() && target.isNumber():
 		return b.pgCastNumber(x, to)
 	case from == target, from == "jsonb" && target == "json":
@@ -132,6 +140,9 @@ func (b *Builder) pgCast(x *plan.Expr, to plan.Type) *plan.Expr {
 func (b *Builder) pgInfer(x *plan.Expr, to plan.Type) *plan.Expr {
 	if !isUntypedParameter(x) {
 		return x
+	}
+	if to.Logical.IsAlias() { // clients send the name
+		to = pgType(strings.Replace(string(pgTypeOf(to)), string(to.Refinement()), "text", 1)).representation()
 	}
 	if p := &b.env.AdHoc.Parameters[x.Int]; p.Type.Scalar == types.Invalid {
 		p.Type = withParameterScale(to.Type)
@@ -200,6 +211,8 @@ func (b *Builder) pgInput(text *plan.Expr, to plan.Type) *plan.Expr {
 		return withLogical(text, plan.Char)
 	case target.isArray():
 		return b.pgArrayInput(text, to.Element())
+	case to.Logical.IsCatalog():
+		return b.pgCatalogInput(text, to)
 	case text.Op != plan.OpLiteral:
 		normal = b.Call("sql_pg_input", text, plan.String(string(target)), plan.String(b.Dialect.Zone))
 	case bare:
@@ -272,6 +285,10 @@ func (b *Builder) pgText(x *plan.Expr) *plan.Expr {
 		b.RejectInPostgres("the text of a numeric without fixed decimal places", "cast it to numeric(p,s) first")
 	case b.MayOverflow(x):
 		return b.fullText(x)
+	case x.Type.Bounds == plan.Vector:
+		return b.pgVectorText(x)
+	case x.Type.Logical.IsAlias() && !t.isArray():
+		return b.catalogCall(string(t)+"out", x)
 	case t.isArray():
 		return b.pgJoin("{", ",", "}", x, func(element *plan.Expr) *plan.Expr {
 			return plan.Coalesce(b.SafeCall("sql_pg_array_element", b.pgOutput(element)), plan.String("NULL"))

@@ -145,6 +145,8 @@ func (b *Builder) PostgresCompared(operands ...*plan.Expr) []*plan.Expr {
 	if len(operands) == 2 {
 		b.pgWidenReal(operands)
 	}
+	b.withVectorLiterals(operands)
+	b.requireComparableOIDs(operands)
 	common := b.pgCommonType(operands)
 	if common == pgRecord {
 		b.RejectInPostgres("comparing records", "compare their members")

@@ -134,7 +134,14 @@ func (b *Builder) PostgresFunction(name string, args ...*plan.Expr) *plan.Expr {
 	for i, x := range args {
 		given[i] = pgTypeOf(x.Type)
 	}
+	if len(args) > 0 && args[0].Type.Bounds != plan.FromOne && slices.Contains(subscriptFunctions, name) {
+		return b.pgFromZero(name, args)
+	}
 	o := choosePostgresOverload(name, given)
+	if o == nil && slices.Contains(given, "oid") { // unlike in PostgreSQL, it is also a number
+		given[slices.Index(given, "oid")] = "int8"
+		o = choosePostgresOverload(name, given)
+	}
 	if o == nil || o.build == nil {
 		b.rejectPostgresCall(name, args)
 	}

@@ -103,7 +103,7 @@ func (t pgType) preferred() pgType {
 		return "float8"
 	case t.isMoment(), t == "time":
 		return "timestamptz"
-	case t == "bpchar":
+	case t == "bpchar", t.isName():
 		return "text"
 	}
 	return t
@@ -113,6 +113,9 @@ func (t pgType) preferred() pgType {
 func (t pgType) coercesTo(to pgType) bool {
 	if t.isArray() && to.isArray() {
 		return t.element().coercesTo(to.element())
+	}
+	if to.isOID() && (t.isOID() || t.isInteger()) || t.isName() && to == "text" {
+		return true
 	}
 	for _, order := range [][]pgType{pgNumbers, pgMoments} {
 		if i := slices.Index(order, t); i >= 0 {
@@ -126,6 +129,9 @@ func (t pgType) coercesTo(to pgType) bool {
 func (t pgType) assignsTo(to pgType) bool {
 	if t.isArray() && to.isArray() {
 		return t.element().assignsTo(to.element())
+	}
+	if t.isOID() && to.isNumber() {
+		return true
 	}
 	return t.coercesTo(to) || to.preferred() == "text" || t.preferred() == to.preferred() || t.isJSON() && to.isJSON()
 }
@@ -151,8 +157,11 @@ func (b *Builder) RejectInPostgres(what, hint string) {
 // PostgresType returns the type that a cast or a column names in PostgreSQL's dialect. t is its
 // meaning in DuckDB's, and names is as in ast.SQLExpr.TypeNames.
 func (b *Builder) PostgresType(t plan.Type, names []string, spelling ast.TypeSpelling) plan.Type {
+	catalogType, inCatalog := CatalogType(spelling)
 	switch {
 	case pgTypeOf(t) == pgRecord, len(names) == 0:
+	case inCatalog && t.IsList() == catalogType.IsList():
+		return catalogType
 	case t.IsList() && spelling.Name != "CHAR":
 		return plan.ListOf(b.PostgresType(t.Element(), names, spelling))
 	case spelling.Name == "JSONB":
@@ -216,6 +225,8 @@ func (b *Builder) pgCommonType(values []*plan.Expr) pgType {
 		case t.coercesTo(common):
 		case common.coercesTo(t):
 			common = t
+		case t.isName() && common.isName():
+			common = "text"
 		default:
 			b.Fail(fault.SQLType, fmt.Sprintf("%s and %s have no common type", common, t), castHint)
 		}
@@ -232,6 +243,9 @@ func (b *Builder) PostgresUnify(values ...*plan.Expr) []*plan.Expr {
 	if common == pgRecord {
 		return b.Unify(values...)
 	}
+	values = slices.Clone(values)
+	b.withVectorLiterals(values)
+	bounds := commonBounds(values)
 	if len(values) > 1 && slices.ContainsFunc(values, isChar) { // equal results could differ in their spaces
 		b.RejectInPostgres("combining a char(n) with other values", "cast it to text")
 	}
@@ -241,6 +255,7 @@ func (b *Builder) PostgresUnify(values ...*plan.Expr) []*plan.Expr {
 		if len(values) > 1 {
 			converted[i] = b.withWholeDigits(converted[i])
 		}
+		converted[i] = withBounds(converted[i], bounds)
 	}
 	if common.element() != "numeric" {
 		return converted

@@ -38,6 +38,14 @@ type AdHoc struct {
 	Shielded bool
 	// Session is called if the query depends on its client. It is nil without one.
 	Session func() Session
+	// CatalogFunction returns the overloads of a function of the catalog, or nil if there is none of that
+	// name. It is nil without a client.
+	CatalogFunction func(name string) []*CatalogFunction
+	// OnlyCatalog is set for a query that reads nothing but definitions. Such a query can call functions
+	// with effects. Session is nil for it, because those can change the session while it runs.
+	OnlyCatalog bool
+	// Intermediate means that another plan reads the result, so that a regclass stays a number.
+	Intermediate bool
 }
 
 // Session has the results of current_user, current_database() and pg_backend_pid().

@@ -37,8 +37,8 @@ type Dialect struct {
 func (d Dialect) PostgresNames() bool { return d.Postgres && !d.Uncorrected }
 
 // A Refinement names the type of a value, or of its elements, where several types of PostgreSQL
-// share a stored one: "timestamp", "json", "jsonb", "uuid" or "bpchar". It is empty for text and timestamptz,
-// and in DuckDB's dialect.
+// share a stored one: "timestamp", "json", "jsonb", "uuid", "bpchar", or a type of the catalog such as
+// "name". It is empty for text and timestamptz, and in DuckDB's dialect.
 type Refinement string
 
 // NumericText refines a STRING result that holds a numeric, which can thus have more than 38 digits.
@@ -52,7 +52,7 @@ func RefinementIn(layout *ast.Layout, field ident.Name) Refinement {
 	switch name := layout.Logical[string(field)]; name {
 	case "local":
 		return "timestamp"
-	case "json", "jsonb", "uuid", "bpchar":
+	case "json", "jsonb", "uuid", "bpchar", "name", "oid":
 		return Refinement(name)
 	}
 	return ""

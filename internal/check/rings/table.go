@@ -232,7 +232,7 @@ var edges = []edge{
 	{"host/edge/api", "host/session", "it is a second transport for sessions"},
 	{"host/edge/api", "host/control", "completion, validation and graphs read definitions"},
 	{"host/edge/api", "host/observe/inspect/picture", "it lays out graphs"},
-	{"host/query/pgcatalog", "host/query", "its parser, and the types and rows of results"},
+	{"host/query/pgcatalog", "host/query", "its errors, the types of columns, and the status of sessions"},
 	{"host/query/pgcatalog", "host/observe/describe", "the system relations show summaries"},
 	{"host/query/advisory", "host/query/.", "its errors are those of statements"},
 	{"host/session/transport", "host/query/.", "each session has a query.Connection"},

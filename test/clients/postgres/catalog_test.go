@@ -14,20 +14,74 @@ import (
 	"github.com/nervix-go/nervix/test/kit/servers"
 )
 
-// The expected results of the interpreter's tests come from PostgreSQL. With -rewrite, this test updates them.
-func TestExpectedResultsArePostgreSQLs(t *testing.T) {
-	conn := pgclient.Connect(t, servers.Postgres(t).URL)
-	datadriven.RunTest(t, "../../../host/query/pgcatalog/testdata/queries", func(t *testing.T, d *datadriven.TestData) string {
-		rows, err := conn.Try(d.Input)
+const catalogQueries = "../../../host/query/pgcatalog/testdata/queries"
+
+// runScript runs the catalogQueries, each after a call of prepare.
+func runScript(t *testing.T, conn *pgclient.Conn, prepare func(sql string) string) {
+	datadriven.RunTest(t, catalogQueries, func(t *testing.T, d *datadriven.TestData) string {
+		sql := prepare(d.Input)
+		rows, err := conn.Try(sql)
 		if err != nil {
+			t.Log(err)
 			return pgclient.State(err)
 		}
 		var header []string
-		for _, f := range nodes.Must(conn.PgConn().Prepare(t.Context(), "", d.Input, nil)).Fields {
+		for _, f := range nodes.Must(conn.PgConn().Prepare(t.Context(), "", sql, nil)).Fields {
 			header = append(header, fmt.Sprint(f.Name, ":", f.DataTypeOID))
 		}
 		return strings.Join(header, " ") + "\n" + rows
 	})
+}
+
+// The expected results come from PostgreSQL. With -rewrite, this test updates them.
+func TestExpectedResultsArePostgreSQLs(t *testing.T) {
+	runScript(t, pgclient.Connect(t, servers.Postgres(t).URL), func(sql string) string { return sql })
+}
+
+// The database has DuckDB's dialect, so each query gets PostgreSQL's only because it names a relation of the catalog.
+func TestCatalogQueries(t *testing.T) {
+	conn := pgclient.CreateDatabase(t, nodes.NewWorkspace(t).Serve("--default-dialect=duckdb"), "shop")
+	runScript(t, conn, func(sql string) string {
+		const prefix = "WITH RECURSIVE unused AS (SELECT FROM pg_am)"
+		if rest, ok := strings.CutPrefix(sql, "WITH RECURSIVE"); ok {
+			return prefix + "," + rest
+		}
+		return prefix + " " + sql
+	})
+}
+
+func TestCatalogFunctionsBesideTables(t *testing.T) {
+	node := nodes.NewWorkspace(t).Serve()
+	admin := pgclient.Connect(t, pgclient.URL(node, "postgres"))
+	for dialect, quotient := range map[string]string{"duckdb": "3.5", "postgres": "3"} {
+		admin.Run("CREATE DATABASE of_" + dialect + " DIALECT " + dialect)
+		conn := pgclient.Connect(t, pgclient.URL(node, "of_"+dialect))
+		conn.Run("CREATE TABLE notes (name text PRIMARY KEY, note text); INSERT INTO notes VALUES ('v', 'kept')")
+		conn.Run("CREATE VIEW v AS SELECT note FROM notes")
+		conn.Expect("SELECT pg_get_viewdef(oid), oid::regclass, note FROM pg_class JOIN notes ON name = relname",
+			" SELECT note FROM notes;|v|kept")
+		conn.Expect("SELECT name::regclass::text FROM notes WHERE to_regclass(name) IS NOT NULL", "v")
+		conn.Expect("SELECT 7 / 2, pg_get_userbyid(10) FROM pg_stat_activity LIMIT 1", quotient+"|admin")
+		conn.ExpectError("SELECT note::regclass FROM notes", "42P01")
+		conn.ExpectError("SELECT set_config('a.b', note, false) FROM notes", "0A000")
+	}
+}
+
+func TestNamesAndOIDsInTables(t *testing.T) {
+	compareInDialect(t, map[string]client{"names": func(t *testing.T, address string) string {
+		conn := pgclient.Connect(t, address)
+		conn.Run("CREATE TABLE t (n name PRIMARY KEY, o oid, ns name[])")
+		conn.Run("CREATE VIEW v AS SELECT n, length(n) AS bytes, o FROM t WHERE n LIKE 'a%'")
+		conn.Run("INSERT INTO t VALUES ('a', 1, '{x}'), ('" + strings.Repeat("a", 70) + "', -1, NULL), (repeat('é', 40), '7', '{}')")
+		_, err := conn.Exec(t.Context(), "INSERT INTO t (n) VALUES ($1)", strings.Repeat("b", 70))
+		nodes.NoError(t, err)
+		_, err = conn.PgConn().CopyFrom(t.Context(), strings.NewReader(strings.Repeat("c", 70)+"\t-2\n"), "COPY t (n, o) FROM STDIN")
+		nodes.NoError(t, err)
+		conn.ExpectError("INSERT INTO t VALUES ('z', 4294967296)", "22003")
+		return conn.Run(`SELECT * FROM t ORDER BY n; SELECT * FROM v ORDER BY 1;
+			SELECT max(n), max(o), count(*) FILTER (WHERE n = 'a'::text OR o > 5), string_agg(n, '' ORDER BY n) FROM t;
+			SELECT attname, atttypid FROM pg_attribute WHERE attrelid IN ('t'::regclass, 'v'::regclass) AND attnum > 0 ORDER BY 1`)
+	}})
 }
 
 // readCatalog reads the rows that describe the tables of schema.sql.
@@ -73,7 +127,7 @@ func TestCatalogShowsWhatTheUserMaySee(t *testing.T) {
 	admin.Expect(privileges, "t|t")
 	admin.Run("SELECT * FROM cards, pg_class")
 	admin.Run("DELETE FROM cards WHERE id IN (SELECT oid FROM pg_class)")
-	admin.ExpectError("SELECT version(), id FROM cards", "0A000")
+	admin.Run("SELECT version(), id FROM cards")
 	admin.ExpectError("SELECT * FROM pg_catalog.pg_authid", "42P01")
 
 	clerk := pgclient.Connect(t, pgclient.UserURL(node, "shop", "clerk", "a long one"))

@@ -14,24 +14,6 @@ import (
 	"github.com/nervix-go/nervix/test/kit/servers"
 )
 
-// The interpreter of the catalog reorders joins and caches subqueries, which must not change any result.
-func TestRandomJoinsMatchPostgreSQL(t *testing.T) {
-	reference := pgclient.Connect(t, servers.Postgres(t).URL)
-	reference.Run("SET jit = off")
-	conn := pgclient.Connect(t, pgclient.URL(nodes.NewWorkspace(t).Serve(), "postgres"))
-	for seed := range soak.Seeds(200, 10_000) {
-		g := &joinGenerator{Rand: rand.New(rand.NewPCG(seed, 0))}
-		from, columns := g.from(3, nil)
-		list := strings.Join(columns, ", ")
-		// The call makes it a catalog query.
-		sql := fmt.Sprintf("SELECT current_schema(), %s FROM %s WHERE %s ORDER BY %s", list, from, g.condition(columns), list)
-		conn.Expect(sql, reference.Run(sql))
-		if t.Failed() {
-			t.Fatalf("seed %d: %s", seed, sql)
-		}
-	}
-}
-
 func TestRandomJoinsInPostgresDialect(t *testing.T) {
 	reference := pgclient.Connect(t, servers.Postgres(t).URL)
 	reference.Run("SET jit = off")
