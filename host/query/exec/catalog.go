@@ -4,6 +4,7 @@ package exec
 
 import (
 	"context"
+	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -16,8 +17,8 @@ import (
 
 // A Catalog is the catalog as one execution of a query sees it.
 type Catalog interface {
-	// Read returns all rows of a system relation, or nil if it is empty.
-	Read(ctx context.Context, relation ident.Name) (arrow.RecordBatch, error)
+	// Read returns some fields of all rows of a system relation, or nil if it is empty.
+	Read(ctx context.Context, relation ident.Name, fields []ident.Name) (arrow.RecordBatch, error)
 	// Call appends the result of a function, and returns its size in bytes. See expr.CatalogCaller.
 	Call(ctx context.Context, function int, arguments []any, result array.Builder) (bytes int, _ error)
 	// Close releases its memory.
@@ -34,6 +35,17 @@ func (p *Plan) functionFinder(system System) func(string) []*sqlapi.CatalogFunct
 		}
 		return overloads
 	}
+}
+
+// scannedFields returns the fields that any scan of a relation reads.
+func (p *Plan) scannedFields(relation ident.Name) (fields []ident.Name) {
+	for _, stage := range p.compiled.Stages {
+		if stage.Kind == sqlapi.StageScan && stage.Scan.Name == relation {
+			fields = append(fields, stage.Scan.Fields...)
+		}
+	}
+	slices.Sort(fields)
+	return slices.Compact(fields)
 }
 
 // openCatalog returns the catalog of the current attempt.

@@ -55,7 +55,7 @@ func (p *Plan) systemRelation(graph *model.Graph, system System, name ident.Name
 func (r *run) scanSystem(scan *sqlapi.StoredScan) (_ arrow.RecordBatch, err error) {
 	rows, known := r.systemRows[scan.Name]
 	if !known {
-		rows, err = r.openCatalog().Read(r.ctx, scan.Name)
+		rows, err = r.openCatalog().Read(r.ctx, scan.Name, r.plan.scannedFields(scan.Name))
 		if rows != nil {
 			err = r.reserve(batchBytes(rows))
 		}
@@ -70,7 +70,7 @@ func (r *run) scanSystem(scan *sqlapi.StoredScan) (_ arrow.RecordBatch, err erro
 	var fields []arrow.Field
 	var columns []arrow.Array
 	for _, name := range scan.Fields {
-		i, _ := scan.Relation.Schema.Index(name)
+		i := rows.Schema().FieldIndices(string(name))[0]
 		fields = append(fields, rows.Schema().Field(i))
 		columns = append(columns, rows.Column(i))
 	}

@@ -268,13 +268,6 @@ func (o *object) hasIndex() bool {
 	return o.relation != nil && len(o.relation.Key)+len(o.relation.Indexes) > 0
 }
 
-func (o *object) viewDefinition() value {
-	if o.relation == nil || o.relation.Query == "" {
-		return nil
-	}
-	return " " + o.relation.Query + ";"
-}
-
 func (o *object) columnList() string {
 	return strings.Join(mapSlice(o.attributes, func(a attribute) string { return pgfunc.QuoteName(a.name) }), ", ")
 }

@@ -102,7 +102,9 @@ func addObjectFunctions(t *functionTable) {
 	visible := func(c *call, o *object) value { return c.catalog().isVisible(o) }
 	ofObject("pg_table_is_visible(oid) bool", classObject, visible)
 	ofObject("pg_function_is_visible(oid) bool", functionObject, visible)
-	ofObject("pg_get_viewdef(regclass, any?) text", classObject, func(_ *call, o *object) value { return o.viewDefinition() })
+	ofObject("pg_get_viewdef(regclass, any?) text", classObject, func(c *call, o *object) value {
+		return c.catalog().viewDefinition(o)
+	})
 	t.add("pg_get_serial_sequence(text, text) text", serialSequence)
 	t.add("pg_get_expr(text, oid, bool?) text", func(c *call) value { return c.args[0] })
 	ofObject("pg_get_constraintdef(oid, bool?) text", constraintObject, func(_ *call, o *object) value {

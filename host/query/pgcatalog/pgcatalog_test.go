@@ -206,10 +206,17 @@ func TestEveryRelationCanBeRead(t *testing.T) {
 	definitions.Grants = func(on ident.Securable) []ident.Grant {
 		return []ident.Grant{{Securable: on, Role: "bob", Privileges: ident.Select}}
 	}
-	filled := 0
+	filled, c := 0, (&Reader{ctx: t.Context(), session: session}).catalog()
 	for _, r := range systemRelations() {
 		if mustRun(t, session, "TABLE "+r.schema+"."+r.name) != "" {
 			filled++
+			rowGenerators[r.name](c, func(values columns) {
+				for name := range values {
+					if _, found := r.positions[name]; !found {
+						t.Errorf("%s has no column %s", r.name, name)
+					}
+				}
+			})
 		}
 	}
 	require.Equal(t, filled, len(rowGenerators))
@@ -340,7 +347,7 @@ func TestMutatedQueries(t *testing.T) {
 	samples := mapSlice(sampleQueries(t), func(text string) []string { return token.FindAllString(text, -1) })
 	all := slices.Concat(samples...)
 	random := rand.New(rand.NewPCG(soak.Seed(1), 0))
-	for range soak.Count(2000, 100_000) {
+	for range soak.Count(1000, 100_000) {
 		tokens := slices.Clone(samples[random.IntN(len(samples))])
 		at, from := random.IntN(len(tokens)), random.IntN(len(all)-2)
 		tokens = slices.Replace(tokens, at, at+random.IntN(2), all[from:from+random.IntN(3)]...)

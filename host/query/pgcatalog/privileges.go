@@ -3,6 +3,7 @@
 package pgcatalog
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -90,6 +91,19 @@ func (c *catalog) relationACL(o *object) value {
 	return list(items)
 }
 
+// defaultACL is acldefault. It returns the privileges that a null access list stands for, given the letter
+// of a kind of object.
+func defaultACL(c *call) value {
+	owner := c.session.User
+	ofOwner := map[string]string{"r": "arwdDxt", "s": "rwU", "d": "CTc", "f": "X", "n": "UC", "t": "C", "L": "rw"}
+	ofPublic := map[string]string{"d": "Tc", "f": "X", "l": "U", "T": "U"}
+	items := list{}
+	if letters := ofPublic[c.text(0)]; letters != "" {
+		items = append(items, "="+letters+"/"+owner)
+	}
+	return append(items, owner+"="+cmp.Or(ofOwner[c.text(0)], "U")+"/"+owner)
+}
+
 func defaultPrivilegeRows(c *catalog, emit func(columns)) {
 	add := func(schema string, schemaOID int64) {
 		items := c.aclItems(c.grantsOn(ident.OnNewRelations, ident.Name(schema)))
@@ -165,6 +179,7 @@ func addPrivilegeFunctions(t *functionTable) {
 			return check(c, role, c.args[1])
 		})
 	}
+	t.add("acldefault(char, oid) text[]", defaultACL)
 	add("has_table_privilege|has_any_column_privilege", "regclass", (*catalog).hasTablePrivilege)
 	add("has_column_privilege", "regclass, any", (*catalog).hasTablePrivilege)
 	add("has_schema_privilege|has_function_privilege", "any", (*catalog).hasSchemaPrivilege)

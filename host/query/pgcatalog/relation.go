@@ -112,9 +112,9 @@ func ShowsDefinitions(name string) bool {
 // columns has the values of a row that differ from their defaults. An int stands for an int64.
 type columns map[string]value
 
-// Read returns all rows of a relation that Describe knows, or nil if it is empty. The caller reserves
-// their memory. It fails like Call.
-func (x *Reader) Read(ctx context.Context, name ident.Name) (_ arrow.RecordBatch, err error) {
+// Read returns some fields of all rows of a relation that Describe knows, or nil if it is empty. The caller
+// reserves their memory. It fails like Call.
+func (x *Reader) Read(ctx context.Context, name ident.Name, fields []ident.Name) (_ arrow.RecordBatch, err error) {
 	defer recoverAbort(&err)
 	x.ctx = ctx
 	relation, c := findRelation(string(name)), x.catalog() // loading checks the privileges
@@ -122,32 +122,36 @@ func (x *Reader) Read(ctx context.Context, name ident.Name) (_ arrow.RecordBatch
 	if generate == nil {
 		return nil, nil
 	}
-	builder := array.NewRecordBuilder(memory.DefaultAllocator, relation.described.Schema.Arrow())
-	row := make([]value, len(relation.defaults))
-	var bytes int64
+	positions := mapSlice(fields, func(name ident.Name) int { return relation.positions[string(name)] })
+	described := mapSlice(positions, func(i int) arrow.Field {
+		f := relation.described.Schema.Field(i)
+		return arrow.Field{Name: string(f.Name), Type: f.Type.Arrow(), Nullable: true}
+	})
+	builders := mapSlice(described, func(f arrow.Field) array.Builder {
+		return array.NewBuilder(memory.DefaultAllocator, f.Type)
+	})
+
+	var count, bytes int64
 	generate(c, func(values columns) {
-		copy(row, relation.defaults)
-		row[len(row)-1] = int64(builder.Field(0).Len())
-		for name, v := range values {
-			position, found := relation.positions[name]
-			if !found {
-				panic(relation.name + " has no column " + name)
-			}
-			if n, ok := v.(int); ok {
+		for i, name := range fields {
+			v, isSet := values[string(name)]
+			if n, isInt := v.(int); isInt {
 				v = int64(n)
+			} else if name == sqlapi.RowNumberField {
+				v = count
+			} else if !isSet {
+				v = relation.defaults[positions[i]]
 			}
-			row[position] = v
-		}
-		for i, v := range row {
-			appendValue(builder.Field(i), v)
+			appendValue(builders[i], v)
 			bytes += int64(valueSize(v))
 		}
+		count++
 		x.checkLimit(bytes)
 	})
-	if bytes == 0 {
+	if count == 0 {
 		return nil, nil
 	}
-	return builder.NewRecordBatch(), nil
+	return array.NewRecordBatch(arrow.NewSchema(described, nil), mapSlice(builders, array.Builder.NewArray), count), nil
 }
 
 // rowGenerators has the relations with rows. All others are empty.
@@ -165,9 +169,9 @@ var rowGenerators = map[string]func(c *catalog, emit func(columns)){
 	"pg_depend":          dependencyRows,
 	"pg_index":           indexRows,
 	"pg_indexes":         indexDefinitionRows,
-	"pg_language":        namedRows(languageObject, "lanname"),
+	"pg_language":        languageRows,
 	"pg_matviews":        materializedViewRows,
-	"pg_namespace":       namedRows(schemaObject, "nspname"),
+	"pg_namespace":       schemaRows,
 	"pg_description":     descriptionRows,
 	"pg_sequence":        sequenceRows,
 	"pg_opclass":         operatorClassRows,

@@ -64,7 +64,7 @@ func standardTableRows(c *catalog, emit func(columns)) {
 
 func standardViewRows(c *catalog, emit func(columns)) {
 	for _, o := range c.accessibleClasses("vm") {
-		emit(c.withTable(o, columns{"view_definition": o.viewDefinition()}))
+		emit(c.withTable(o, columns{"view_definition": c.viewDefinition(o)}))
 	}
 }
 

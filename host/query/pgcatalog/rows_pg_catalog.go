@@ -7,11 +7,18 @@ import (
 	"strings"
 )
 
-func namedRows(kind objectKind, nameColumn string) func(*catalog, func(columns)) {
-	return func(c *catalog, emit func(columns)) {
-		for _, o := range c.byKind[kind] {
-			emit(columns{"oid": o.oid, nameColumn: o.name})
-		}
+func languageRows(c *catalog, emit func(columns)) {
+	for _, o := range c.byKind[languageObject] {
+		emit(columns{"oid": o.oid, "lanname": o.name})
+	}
+}
+
+// schemaRows shows that everyone may use the schema public. Otherwise pg_dump would revoke that.
+func schemaRows(c *catalog, emit func(columns)) {
+	owner := c.x.session.User
+	for _, o := range c.byKind[schemaObject] {
+		privileges := list{owner + "=UC/" + owner, "=U/" + owner}
+		emit(columns{"oid": o.oid, "nspname": o.name, "nspacl": valueIf(o.name == publicSchema, privileges)})
 	}
 }
 
@@ -68,13 +75,18 @@ func attributeRows(c *catalog, emit func(columns)) {
 	}
 }
 
+// defaultOID returns the OID of a column's row in pg_attrdef.
+func defaultOID(table *object, a attribute) int64 {
+	_, oid := objectKey{"default", table.qualifiedName(), a.name}.hashedOID(0)
+	return oid
+}
+
 // defaultRows has SQL in adbin, which pg_get_expr returns unchanged.
 func defaultRows(c *catalog, emit func(columns)) {
 	for _, o := range c.classes("r") {
 		for _, a := range o.attributes {
 			if c.defaultOf(a) != "" {
-				_, oid := objectKey{"default", o.qualifiedName(), a.name}.hashedOID(0)
-				emit(columns{"oid": oid, "adrelid": o.oid, "adnum": a.position, "adbin": c.defaultOf(a)})
+				emit(columns{"oid": defaultOID(o, a), "adrelid": o.oid, "adnum": a.position, "adbin": c.defaultOf(a)})
 			}
 		}
 	}
@@ -140,7 +152,7 @@ func ruleRows(c *catalog, emit func(columns)) {
 }
 
 // dependencyRows links the rule of each view to the view itself, and to the relations that it reads.
-// It links each sequence to its column.
+// It links each sequence to its column, and the default of a SERIAL to its sequence.
 func dependencyRows(c *catalog, emit func(columns)) {
 	rules, classes := c.oidOf(classObject, catalogSchema, "pg_rewrite"), c.oidOf(classObject, catalogSchema, "pg_class")
 	for a := range c.identityColumns {
@@ -150,6 +162,10 @@ func dependencyRows(c *catalog, emit func(columns)) {
 		}
 		if a.identity.Serial {
 			r["deptype"] = "a"
+			emit(columns{
+				"classid": c.oidOf(classObject, catalogSchema, "pg_attrdef"), "objid": defaultOID(a.sequence.parent, a),
+				"refclassid": classes, "refobjid": a.sequence.oid, "deptype": "n",
+			})
 		}
 		emit(r)
 	}
@@ -195,7 +211,7 @@ func tableRows(c *catalog, emit func(columns)) {
 func viewRows(c *catalog, emit func(columns)) {
 	for _, o := range c.classes("v") {
 		emit(columns{
-			"schemaname": o.schema, "viewname": o.name, "viewowner": c.x.session.User, "definition": o.viewDefinition(),
+			"schemaname": o.schema, "viewname": o.name, "viewowner": c.x.session.User, "definition": c.viewDefinition(o),
 		})
 	}
 }
@@ -204,7 +220,7 @@ func materializedViewRows(c *catalog, emit func(columns)) {
 	for _, o := range c.classes("m") {
 		emit(columns{
 			"schemaname": o.schema, "matviewname": o.name, "matviewowner": c.x.session.User, "hasindexes": o.hasIndex(),
-			"definition": o.viewDefinition(),
+			"definition": c.viewDefinition(o),
 		})
 	}
 }

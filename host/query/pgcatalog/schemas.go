@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/nervix-go/nervix/host/expr/pgfunc"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/nspl/parse"
 )
 
 // splitName returns the schema of a user's relation or index, and its name in that.
@@ -58,4 +60,35 @@ func (c *catalog) shortName(o *object) string {
 
 func (o *object) qualifiedName() string {
 	return pgfunc.QuoteName(o.schema) + "." + pgfunc.QuoteName(o.name)
+}
+
+// viewDefinition returns the query of a view, or NULL for another object. A stored query omits the schema
+// public, which the result has wherever search_path would not find the relation.
+func (c *catalog) viewDefinition(o *object) value {
+	if o.relation == nil || o.relation.Query == "" {
+		return nil
+	}
+	text := o.relation.Query
+	if !slices.Equal(c.path, []string{publicSchema}) {
+		for _, offset := range slices.Backward(c.hiddenNames(text)) {
+			text = text[:offset] + publicSchema + "." + text[offset:]
+		}
+	}
+	return " " + text + ";"
+}
+
+// hiddenNames returns, in ascending order, the offsets of those names in a query that need the schema public.
+func (c *catalog) hiddenNames(text string) (offsets []int) {
+	stmt, _ := parse.Statement(text)
+	q, ok := stmt.(*ast.QueryStatement)
+	if !ok {
+		return nil
+	}
+	for _, item := range q.Query.Tables() {
+		if o := c.byKey[objectKey{classObject, publicSchema, item.Name.Text}]; o != nil && !c.isVisible(o) {
+			offsets = append(offsets, item.Name.Span.Offset)
+		}
+	}
+	slices.Sort(offsets)
+	return offsets
 }

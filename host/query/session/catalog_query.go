@@ -163,8 +163,8 @@ func bufferRows(ctx context.Context, rows query.Rows, limit int64) (*bufferedRow
 		}
 		total += size
 		if total > limit {
-			return nil, query.NewError(fault.QueryMemory, fmt.Sprintf("the catalog query needs more than %d bytes of memory", limit),
-				"select fewer rows, or raise --query-memory")
+			message := fmt.Sprintf("the catalog query needs more than %d bytes of memory", limit)
+			return nil, query.NewError(fault.QueryMemory, message, "select fewer rows, or raise --query-memory")
 		}
 		if err := memaccount.FromContext(ctx).Reserve(ctx, size); err != nil {
 			return nil, err

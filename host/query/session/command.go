@@ -98,6 +98,8 @@ func (s *session) executeCommand(ctx context.Context, c *command, columns []quer
 		result.Affected, err = s.move(ctx, c)
 	case verbClose:
 		err = s.executeClose(c.name)
+	case verbLock:
+		err = s.checkTablesExist(ctx, c.list)
 	case verbIgnore, verbDeclare, verbPrepare, verbExecute:
 	}
 	return result, err

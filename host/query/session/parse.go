@@ -38,6 +38,7 @@ const (
 	verbClose
 	verbPrepare
 	verbExecute
+	verbLock
 )
 
 // A command is a parsed statement that concerns only the session.
@@ -55,7 +56,7 @@ type command struct {
 	count int64
 	// source is the offset of the query of DECLARE, or of the statement of PREPARE.
 	source int
-	// list has the texts of the types of PREPARE, or of the arguments of EXECUTE.
+	// list has the types of PREPARE, the arguments of EXECUTE, or the tables of LOCK.
 	list []string
 }
 
@@ -160,6 +161,8 @@ func (p *commandParser) statement() bool {
 		p.nameOrAll()
 	case "LISTEN", "NOTIFY":
 		p.fail(fault.SQLUnsupported, p.tag+" is not supported", "follow a table or view with SUBSCRIBE")
+	case "LOCK":
+		return p.lockTables()
 	case "PREPARE":
 		p.prepare()
 	case "EXECUTE":

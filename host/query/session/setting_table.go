@@ -93,6 +93,7 @@ var settingTable = indexSettings([]setting{
 	{name: "escape_string_warning", initial: "on", values: booleans},
 	{name: "extra_float_digits", initial: "1", values: anyText},
 	{name: "row_security", initial: "on", values: booleans},
+	{name: "synchronize_seqscans", initial: "on", values: booleans},
 	{name: "xmloption", initial: "content", values: anyText},
 
 	{name: "block_size", initial: "8192"},

@@ -77,9 +77,12 @@ func (s *session) prepare(ctx context.Context, text string, declared []query.Col
 // prepareText prepares a statement that is not a command of the session.
 func (s *session) prepareText(ctx context.Context, text string, declared []query.Column) (*statement, error) {
 	st, err := s.prepareOrdinary(ctx, text, declared)
-	if err != nil && s.translatesNames() && isCompileError(err) { // the compiler has no functions of sequences
+	if err != nil && s.translatesNames() && isCompileError(err) { // the compiler knows no sequences
 		if call, err := s.prepareSequenceCall(ctx, text, declared); call != nil || err != nil {
 			return call, err
+		}
+		if read, err := s.prepareSequenceRead(ctx, text, declared); read != nil || err != nil {
+			return read, err
 		}
 	}
 	return st, err

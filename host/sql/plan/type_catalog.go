@@ -47,7 +47,7 @@ func (l Logical) IsOID() bool { return l >= OID }
 // IsAlias reports whether l is an alias type.
 func (l Logical) IsAlias() bool { return l >= RegClass }
 
-// Bounds tells where the subscripts of an array start.
+// Bounds is the start of the subscripts of an array.
 type Bounds uint8
 
 // The bounds. Only the catalog has others than FromOne.

@@ -100,6 +100,9 @@ func (b *Builder) pgSubscript(x, i *plan.Expr) *plan.Expr {
 		return b.index(x, i)
 	case pgTypeOf(x.Type) == "jsonb":
 		return b.PostgresFunction("jsonb_extract_path", x, b.pgText(i))
+	case pgTypeOf(x.Type) == "name": // its characters count from 0
+		position := b.PostgresFunction("+", b.pgCoerce(i, "int4"), b.PostgresNumber("1"))
+		return b.pgCoerce(b.PostgresFunction("substr", x, position, b.PostgresNumber("1")), "char")
 	case !isList(x):
 		b.RejectInPostgres("a subscript of "+string(pgTypeOf(x.Type)), "")
 	}

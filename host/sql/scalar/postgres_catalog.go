@@ -19,6 +19,10 @@ import (
 // expandArray returns a row with each element x of an array and its position n.
 const expandArray = "_pg_expandarray"
 
+// onlyInCatalog lists the functions that only a query of the catalog has. Elsewhere, pg_typeof would call
+// a varchar text, and like_escape can be DuckDB's function.
+var onlyInCatalog = []string{expandArray, "like_escape", "pg_typeof"}
+
 // ReadsOnlyCatalog returns sqlapi.AdHoc.OnlyCatalog.
 func (b *Builder) ReadsOnlyCatalog() bool { return b.env.AdHoc != nil && b.env.AdHoc.OnlyCatalog }
 
@@ -31,13 +35,13 @@ func (b *Builder) catalogOverloads(name string) []*sqlapi.CatalogFunction {
 
 // IsCatalogFunction reports whether CatalogFunction takes a name.
 func (b *Builder) IsCatalogFunction(name string) bool {
-	// pg_typeof would call a varchar text, which matters only for the columns of users.
-	return b.catalogOverloads(name) != nil || b.ReadsOnlyCatalog() && (name == "pg_typeof" || name == expandArray)
+	return b.catalogOverloads(name) != nil || b.ReadsOnlyCatalog() && slices.Contains(onlyInCatalog, name)
 }
 
 // CatalogReturnsSet reports whether CatalogFunction builds a list of rows, each of which is a struct.
 func (b *Builder) CatalogReturnsSet(name string) bool {
-	return b.IsCatalogFunction(name) && name != "pg_typeof" && (name == expandArray || b.catalogOverloads(name)[0].Columns != nil)
+	overloads := b.catalogOverloads(name)
+	return overloads != nil && overloads[0].Columns != nil || name == expandArray && b.ReadsOnlyCatalog()
 }
 
 // CatalogFunction applies a function of the catalog.
@@ -50,6 +54,8 @@ func (b *Builder) CatalogFunction(name string, args ...*plan.Expr) *plan.Expr {
 			t = pgType(args[0].Type.Refinement())
 		}
 		result = b.catalogCall("regtypein", plan.String(`"`+strings.Replace(string(t)+`"`, `[]"`, `"[]`, 1)))
+	case name == "like_escape" && len(args) == 2:
+		result = pgKernel("backslashes")(b, args)
 	case name == expandArray && len(args) == 1 && isList(args[0]):
 		result = b.let(withBounds(args[0], plan.FromOne), b.numberedElements)
 	default:
@@ -71,7 +77,7 @@ func (b *Builder) numberedElements(array *plan.Expr) *plan.Expr {
 // catalogCall calls the first overload that takes the arguments.
 func (b *Builder) catalogCall(name string, args ...*plan.Expr) *plan.Expr {
 	overloads := b.catalogOverloads(name)
-	if overloads == nil {
+	if overloads == nil && !b.ReadsOnlyCatalog() {
 		b.Fail(fault.SQLUnsupported, "reading the catalog is not supported in this query", "use a SELECT of its own")
 	}
 	chosen := slices.IndexFunc(overloads, func(f *sqlapi.CatalogFunction) bool { return b.takesArguments(f, args) })

@@ -25,7 +25,6 @@ func init() {
 		}
 		pgTypes[pgType(name)] = t
 	}
-	registerPostgres([]pgFunction{{"like_escape(text, text) text", pgKernel("backslashes")}})
 }
 
 func (t pgType) isOID() bool     { return pgTypes[t].Logical.IsOID() }

@@ -72,15 +72,18 @@ func TestNamesAndOIDsInTables(t *testing.T) {
 		conn := pgclient.Connect(t, address)
 		conn.Run("CREATE TABLE t (n name PRIMARY KEY, o oid, ns name[])")
 		conn.Run("CREATE VIEW v AS SELECT n, length(n) AS bytes, o FROM t WHERE n LIKE 'a%'")
-		conn.Run("INSERT INTO t VALUES ('a', 1, '{x}'), ('" + strings.Repeat("a", 70) + "', -1, NULL), (repeat('é', 40), '7', '{}')")
+		conn.Run("INSERT INTO t VALUES ('a', 1, '{x}'), ('" + strings.Repeat("a", 70) + "', -1, NULL)")
+		conn.Run("INSERT INTO t VALUES (repeat('é', 40), '7', '{}')")
 		_, err := conn.Exec(t.Context(), "INSERT INTO t (n) VALUES ($1)", strings.Repeat("b", 70))
 		nodes.NoError(t, err)
-		_, err = conn.PgConn().CopyFrom(t.Context(), strings.NewReader(strings.Repeat("c", 70)+"\t-2\n"), "COPY t (n, o) FROM STDIN")
+		copied := strings.NewReader(strings.Repeat("c", 70) + "\t-2\n")
+		_, err = conn.PgConn().CopyFrom(t.Context(), copied, "COPY t (n, o) FROM STDIN")
 		nodes.NoError(t, err)
 		conn.ExpectError("INSERT INTO t VALUES ('z', 4294967296)", "22003")
 		return conn.Run(`SELECT * FROM t ORDER BY n; SELECT * FROM v ORDER BY 1;
 			SELECT max(n), max(o), count(*) FILTER (WHERE n = 'a'::text OR o > 5), string_agg(n, '' ORDER BY n) FROM t;
-			SELECT attname, atttypid FROM pg_attribute WHERE attrelid IN ('t'::regclass, 'v'::regclass) AND attnum > 0 ORDER BY 1`)
+			SELECT attname, atttypid FROM pg_attribute WHERE attrelid IN ('t'::regclass, 'v'::regclass)
+			AND attnum > 0 ORDER BY 1`)
 	}})
 }
 

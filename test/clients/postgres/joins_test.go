@@ -5,7 +5,6 @@ package postgres_test
 import (
 	"fmt"
 	"math/rand/v2"
-	"strings"
 	"testing"
 
 	"github.com/nervix-go/nervix/internal/soak"

@@ -23,8 +23,8 @@ EXECUTE c
 SELECT 0.1 + 0.2 = 0.3, (1.10 + 1)::text, 7 / 2.0, round(2.5) FROM pg_class WHERE relname = 't'
 SELECT 0.1 + 0.2 = 0.3, (0.1::float8 + 0.2)::text, 0.1::real = 0.1::float8 FROM pg_class WHERE oid = 't'::regclass
 SELECT timestamptz '2024-01-01', now()::text LIKE '%+09' FROM pg_class WHERE oid = 't'::regclass
-!SELECT 1.10::text FROM pg_class WHERE oid = 't'::regclass
-!SELECT 1e20 + 1 = 1e20 FROM pg_class WHERE oid = 't'::regclass
+SELECT 1.10::text FROM pg_class WHERE oid = 't'::regclass
+SELECT 1e20 + 1 = 1e20 FROM pg_class WHERE oid = 't'::regclass
 
 -- A quoted schema with capitals is never taken for the one without.
 CREATE SCHEMA Sales; CREATE TABLE SALES.t (id int)
@@ -37,11 +37,11 @@ SELECT count(*) FROM t
 SET search_path = Sales, public
 SELECT count(*) FROM t
 
--- The interpreter of the catalog returns numerics as such.
+-- A query of the catalog returns numerics as such.
 SELECT format_type(23, NULL), 0.1 + 0.2, -relnatts / 4.0, ARRAY[1.5, NULL], NULL::numeric FROM pg_class WHERE relname = 't' ORDER BY 3
 SELECT format_type(23, NULL), sum(n::bigint) / 2, sum(n) / 2, avg(n) FROM (VALUES (1), (2)) v(n)
-!SELECT format_type(23, NULL), 1.5e-16
-!SELECT format_type(23, NULL), 1e22
+SELECT format_type(23, NULL), 1.5e-16
+SELECT format_type(23, NULL), 1e22
 
 -- Views without a key, rankers and correlated subqueries keep the sign of a zero.
 CREATE TABLE zeros (id int PRIMARY KEY, f float8, r real, p interval)

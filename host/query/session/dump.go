@@ -1,0 +1,115 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package session
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model/astutil"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/nspl/parse"
+	"github.com/nervix-go/nervix/host/query"
+	"github.com/nervix-go/nervix/host/query/ddl"
+)
+
+// This file has the statements that pg_dump needs beside its queries of the catalog.
+
+// lockTables reads what follows LOCK, and reports whether it has the mode ACCESS SHARE. The other modes
+// would have to keep writers out, so they are not supported.
+func (p *commandParser) lockTables() bool {
+	p.verb, p.tag = verbLock, "LOCK TABLE"
+	p.accept("TABLE")
+	for more := true; more; more = p.acceptSign(",") {
+		p.accept("ONLY")
+		name := p.identifier()
+		if p.acceptSign(".") {
+			name += "." + p.identifier()
+		}
+		p.list = append(p.list, name)
+	}
+	isShared := p.accept("IN", "ACCESS", "SHARE", "MODE")
+	p.accept("NOWAIT")
+	return isShared
+}
+
+// checkTablesExist executes such a LOCK. It needs to hold nothing: a transaction reads one snapshot of the
+// rows, and a query of a table that has been dropped or changed since fails.
+func (s *session) checkTablesExist(ctx context.Context, tables []string) error {
+	draft, err := s.currentDraft(ctx, ident.RightConnect)
+	if err != nil {
+		return err
+	}
+	for _, table := range tables {
+		if draft.Catalog.Relation(s.namesIn(draft.Catalog).Find(table)) == nil {
+			return ddl.UnknownRelation(table, fault.Span{})
+		}
+	}
+	return nil
+}
+
+// prepareSequenceRead prepares a query whose only relation is a sequence. It returns nil and no error for any
+// other text.
+func (s *session) prepareSequenceRead(ctx context.Context, text string, declared []query.Column) (*statement, error) {
+	stmt, _ := parse.Statement(text)
+	q, ok := stmt.(*ast.QueryStatement)
+	if !ok || len(q.Query.Tables()) != 1 {
+		return nil, nil
+	}
+	item := q.Query.Tables()[0]
+	name := item.Name
+	draft, err := s.currentDraft(ctx, ident.RightRows)
+	if err != nil || s.namesIn(draft.Catalog).FindSequence(name.Text).Table == nil {
+		return nil, nil // the caller has the error of the compiler
+	}
+
+	// A query of the one row takes the place of the name.
+	item.Name, item.Alias.Text = ast.SQLName{}, cmp.Or(item.Alias.Text, ast.LastPart(name.Text))
+	prepareWith := func(ctx context.Context, last int64, isCalled bool) (*statement, error) {
+		row, _ := parse.Statement(fmt.Sprintf("SELECT %d::int8 last_value, 0::int8 log_cnt, %t is_called", last, isCalled))
+		item.Query = astutil.CloneWithoutSpans(row.(*ast.QueryStatement).Query)
+		return s.prepareCatalog(ctx, q, declared)
+	}
+	st, err := prepareWith(ctx, 0, false)
+	if err != nil {
+		return nil, err
+	}
+	st.run = func(ctx context.Context, call query.Call) (query.Result, error) {
+		last, isCalled, err := s.sequenceState(ctx, name)
+		if err != nil {
+			return query.Result{}, err
+		}
+		current, err := prepareWith(ctx, last, isCalled)
+		if err != nil {
+			return query.Result{}, err
+		}
+		return current.run(ctx, call)
+	}
+	return st, nil
+}
+
+// sequenceState returns the arguments of setval that restore a sequence.
+func (s *session) sequenceState(ctx context.Context, name ast.SQLName) (last int64, isCalled bool, _ error) {
+	at, err := s.currentRevision(ctx, ident.RightRows)
+	if err != nil {
+		return 0, false, err
+	}
+	draft := s.draftAt(at)
+	part := s.namesIn(draft.Catalog).FindSequence(name.Text)
+	if part.Table == nil {
+		return 0, false, ddl.UnknownRelation(name.Text, name.Span)
+	}
+	stored := ast.AsWritableTable(draft.Stored(part.Table))
+	if stored == nil || part.Index >= len(stored.Columns) || stored.Columns[part.Index].Identity == nil {
+		return 0, false, query.NewError(fault.TransactionActive, "a new sequence cannot be read yet", "commit its table first")
+	}
+	sequence := s.sequenceOf(at, stored, part.Index)
+	next, err := s.txn.writes.Draw(ctx, sequence, 0)
+	if previous := next - sequence.Identity().Increment; previous >= max(1, sequence.Identity().Start) {
+		return previous, true, err
+	}
+	return next, false, err
+}
