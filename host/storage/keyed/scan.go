@@ -104,7 +104,7 @@ func (s *Tables) scanSorted(b Branch, lo, hi []byte, descending, values bool, yi
 		if s.unexamined(b) {
 			s.loadBranches([]Branch{b}, false)
 		}
-		if s.maybeSpilled(b) && !s.spill.resident[b] {
+		if s.maybeSpilled(b) && !s.spill.resident[b] && !s.readAhead(lo, hi) {
 			from, to = s.loadPart(lo, hi, descending)
 		}
 		if !set.walk(from, to, descending, visit) {

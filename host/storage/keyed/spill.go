@@ -114,6 +114,13 @@ func (s *Tables) loadIfSpilled(p *place, b Branch) {
 	if !s.spill.tables[tableOf(p.key)] || !s.mayBeStored(p.hash) || s.spill.resident[b] {
 		return
 	}
+	if s.loadedRanges != nil {
+		loaded := s.readAhead(p.key, nil)
+		s.locateHashed(p, p.key, p.hash)
+		if loaded {
+			return
+		}
+	}
 	value, ok, err := s.config.Log.Get(s.spill.value[:0], p.key)
 	s.fail(err)
 	if err == nil && ok {
@@ -185,6 +192,7 @@ func (s *Tables) noteSpilled(key, value []byte) {
 	}
 	sp.entries++
 	sp.tables[t] = true
+	s.loadedRangeOf(t).exclude(key)
 	sp.below[key[0]] = max(sp.below[key[0]], idOf(key)+1)
 	if b := branchOf(key); sp.resident[b] {
 		delete(sp.resident, b)

@@ -56,6 +56,8 @@ type Tables struct {
 	working  workingSet
 
 	ascending ascending
+	// loadedRanges has an element for each table while SetReadAhead is on. Any may be nil.
+	loadedRanges []*loadedRange
 
 	counts [256]int64 // live entries by table, in memory or spilled
 	bytes  int64      // their keys and values
