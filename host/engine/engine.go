@@ -81,8 +81,9 @@ type Config struct {
 	Lanes int
 	// LagLimits determines when a view falls behind its tables. The default is lag.DefaultLimits.
 	LagLimits lag.Limits
-	// SimulatedPairTime is that of stateful.Config.
+	// SimulatedPairTime and SimulatedLoadStep are those of stateful.Config.
 	SimulatedPairTime time.Duration
+	SimulatedLoadStep func()
 	// RowBudget is the number of bytes of rows above which the node stops buffering. The default is
 	// budget.DefaultRows.
 	RowBudget int64

@@ -38,7 +38,7 @@ func keyedKindOf(c Config, k ident.Kind, specOf func(site) stateful.Spec) kind {
 			config := stateful.Config{Setup: s.setup(), Spec: specOf(s), Upstream: s.upstream(), Fail: s.x.stateFailed}
 			config.Region = s.region
 			config.MayLag, config.LagLimits = s.instance.mayLag, c.LagLimits
-			config.SimulatedPairTime = c.SimulatedPairTime
+			config.SimulatedPairTime, config.SimulatedLoadStep = c.SimulatedPairTime, c.SimulatedLoadStep
 			config.Published, config.LookupLags = s.instance.publishedDownstream, s.instance.lookupLags
 			config.DiskLow, config.LagsForever = s.x.engine.diskLow, s.inDiscardedView()
 			config.StoreBusy = s.x.engine.config.Store.YieldToMerges

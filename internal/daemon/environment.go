@@ -40,10 +40,11 @@ type Environment struct {
 	Files   string
 	Sources connector.Sources
 	Sinks   connector.Sinks
-	// Lanes, LagLimits and SimulatedPairTime are as in engine.Config.
+	// Lanes, LagLimits, SimulatedPairTime and SimulatedLoadStep are as in engine.Config.
 	Lanes             int
 	LagLimits         lag.Limits
 	SimulatedPairTime time.Duration
+	SimulatedLoadStep func()
 	// SpillBytes is as in session.Config.
 	SpillBytes int
 	// PlannedLosses is as in control.Config.
@@ -72,6 +73,7 @@ func (e *Environment) engine(c engine.Config) engine.Config {
 	if e != nil {
 		c.Sources, c.Sinks, c.Lanes = e.Sources, e.Sinks, e.Lanes
 		c.LagLimits, c.SimulatedPairTime = e.LagLimits, e.SimulatedPairTime
+		c.SimulatedLoadStep = e.SimulatedLoadStep
 	}
 	return c
 }

@@ -77,7 +77,21 @@ func Spec(plan *model.Aggregator) stateful.Spec {
 	if plan.Rows.Weighted() && !plan.EventTime {
 		spec.Lag = policy
 	}
+	if len(sortFields(plan)) > 0 {
+		spec.LoadSorting = stateful.SortBeyondMemory
+	}
 	return spec
+}
+
+// sortFields returns the fields by which the entries are ordered: the group, and then the values of the first
+// accumulator that stores each.
+func sortFields(plan *model.Aggregator) []int {
+	for _, a := range plan.Accumulators {
+		if a.Distinct || a.Kind == model.SortedValues {
+			return slices.Concat(plan.GroupBy, a.Fields)
+		}
+	}
+	return plan.GroupBy
 }
 
 // Finite returns the constructor of the operator that replaces the machine for finite input, or nil.
@@ -183,6 +197,11 @@ func (m *machine) Rows(s *stateful.Step, in *stateful.Input) {
 		}
 		m.apply(s, block)
 	}
+}
+
+// SortColumns implements stateful.Sortable.
+func (m *machine) SortColumns(_ *stateful.Step, in *stateful.Input) []arrow.Array {
+	return stateful.RetainColumns(in.Batch.Record.Columns(), sortFields(m.plan))
 }
 
 func (m *machine) load(s *stateful.Step, in *stateful.Input) {

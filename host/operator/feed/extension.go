@@ -9,13 +9,6 @@ import (
 	"github.com/nervix-go/nervix/host/storage/keyed"
 )
 
-// maxFeedBytes is the size of unacknowledged results at which a backfill waits. An epoch closes only when they
-// are applied, and the rest of the outbox is left to the input.
-const (
-	maxFeedBytes              = stateful.MaxOutboxBytes / 8
-	maxFeedBytesBesideWriters = 64 << 10
-)
-
 // Spec is the stateful.ExtensionSpec of an operator whose machine is a Source. The operator needs it even
 // without readers, because a live change can add the first.
 type Spec struct {
@@ -75,7 +68,7 @@ func (e *Extension) NextTask(turn stateful.Turn, c stateful.Conditions) stateful
 	if closing && e.feed.steppedIn == c.Epoch.Epoch {
 		return stateful.Task{}
 	}
-	if c.BlockingBytes >= maxFeedBytes || c.HasWriters && c.BlockingBytes >= maxFeedBytesBesideWriters {
+	if c.BlockingBytes >= stateful.BackgroundOutboxBytes(c.HasWriters) {
 		e.driver.Flush(e.feed.plan.Route)
 		return stateful.Task{}
 	}

@@ -100,6 +100,7 @@ func (j *hashJoin) Rows(s *stateful.Step, in *stateful.Input) {
 	j.hashKeys(s, in.Batch.Rows())
 	j.beginRuns(in.Batch.Rows())
 	defer j.endRuns(s)
+	j.findKeyChanges(in)
 	j.yielded = false
 	for r := range in.Ranges(maxBlockRows) {
 		j.yielded = j.yielded || j.indexForInput(s, r.Branch)

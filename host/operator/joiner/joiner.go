@@ -74,6 +74,9 @@ func Spec(plan *model.Joiner) stateful.Spec {
 	spec.IgnoresOrigins = true
 	spec.Lag = lagPolicy(plan)
 	spec.Programs = slices.Concat(plan.Sides[left].Keys, plan.Sides[right].Keys)
+	if len(plan.Sides[left].Keys) > 0 {
+		spec.LoadSorting = stateful.SortLarge
+	}
 	if plan.Current {
 		spec.Awaits = &stateful.AwaitedInput{Input: int(right), Lookup: true}
 	}
@@ -149,6 +152,16 @@ func (m *machine) end(s *stateful.Step) {
 	m.keys.Release()
 	m.fields.Reset(nil)
 	m.columns, m.weights, m.times, m.refused = nil, nil, nil, nil
+}
+
+// SortColumns implements stateful.Sortable.
+func (m *machine) SortColumns(s *stateful.Step, in *stateful.Input) []arrow.Array {
+	m.begin(s, in)
+	defer m.end(s)
+	for _, column := range m.keys.Columns {
+		column.Retain()
+	}
+	return slices.Clone(m.keys.Columns)
 }
 
 // admit reports whether a row is to be joined. It refuses one that is late or whose key has failed.

@@ -34,6 +34,8 @@ func (p page) overflow() uint32 { return binary.LittleEndian.Uint32(p[1:]) }
 
 func (p page) addOverflow(n int) { binary.LittleEndian.PutUint32(p[1:], p.overflow()+uint32(n)) }
 
+func (p page) isEmpty() bool { return p.rows() == 0 && p.overflow() == 0 }
+
 func (p page) fits(fields []byte) bool {
 	return p.rows() == 0 || p.rows() < maxPageRows && len(p)+len(fields) <= maxPageBytes
 }
@@ -125,7 +127,7 @@ func (t *pageTable) load(state keyed.State, b keyed.Branch, subkey []byte, buffe
 }
 
 func (t *pageTable) save(state keyed.State, b keyed.Branch, subkey []byte, p page) {
-	if p.rows() == 0 && p.overflow() == 0 {
+	if p.isEmpty() {
 		state.Delete(b, t.table, subkey)
 	} else {
 		state.Put(b, t.table, subkey, p)

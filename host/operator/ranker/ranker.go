@@ -60,6 +60,9 @@ func Spec(plan *model.Ranker) stateful.Spec {
 	if !plan.EventTime && plan.Match == nil && len(plan.Dependencies) == 0 {
 		spec.Lag = lag.Policy{Class: lag.Revising, Cause: "a row changes the ranks or window functions of many others"}
 	}
+	if len(plan.Partition) > 0 {
+		spec.LoadSorting = stateful.SortBeyondMemory
+	}
 	return spec
 }
 
@@ -112,6 +115,12 @@ func newMachine(plan *model.Ranker) machine {
 
 // Evict implements stateful.Machine. The ranks of an open window are not final, so it emits nothing.
 func (m *machine) Evict(*stateful.Step, keyed.Branch) {}
+
+// SortColumns implements stateful.Sortable.
+func (m *machine) SortColumns(_ *stateful.Step, in *stateful.Input) []arrow.Array {
+	columns, _ := in.Split(m.plan.Rows)
+	return stateful.RetainColumns(columns, m.plan.Partition)
+}
 
 // Finish implements stateful.Machine.
 func (m *machine) Finish(s *stateful.Step) { m.out.Flush(s) }

@@ -142,7 +142,7 @@ func (o *Operator) phase(now int64, ask origin.Idleness) origin.Phase {
 	tracked := o.units[0].tracker != nil
 	timersDue := final && s.timed || s.nextEvent <= o.watermark.Load() || s.nextDomain != never && !spec.KeepsTimers
 	switch {
-	case !s.started || s.starting || s.extension.Loading || s.full || s.overdue || s.queueing,
+	case !s.started || s.starting || s.extension.Loading || s.full || s.overdue || s.queueing || s.queuedLoad,
 		s.waiting && spec.Awaits.Lookup:
 		return origin.Loading
 	case s.holding || s.feeding || s.differing || len(s.awaited) > 0 || timersDue || s.delayed:

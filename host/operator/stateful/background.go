@@ -36,6 +36,15 @@ const (
 	maxCommitDelay = 200 * time.Millisecond
 )
 
+// BackgroundOutboxBytes returns the size of unacknowledged results at which a load waits. An epoch closes only
+// when they are applied, and the rest of the outbox is left to the input.
+func BackgroundOutboxBytes(hasWriters bool) int64 {
+	if hasWriters {
+		return 64 << 10
+	}
+	return MaxOutboxBytes / 8
+}
+
 // writerPacing is what a unit needs to yield to the writers of its group.
 type writerPacing struct {
 	// writtenIn is epoch.State.WrittenIn, which was last current at writtenAt.

@@ -65,6 +65,8 @@ func (c *Copier) Add(key, value []byte) error {
 		if len(subkey) > 0 && subkey[0]&^deferredBit != byte(c.Reloader.Side()) {
 			c.enqueue(subkey, bytes.Clone(value))
 		}
+	case table == tableLoadQueue && c.Reloader != nil:
+		keep = len(subkey) > 0 && loadQueueSide(subkey) != c.Reloader.Side()
 	case table == tableMeta && len(subkey) == 0:
 		var m meta
 		m, err = decodeMeta(value)

@@ -195,6 +195,10 @@ func (u *unit) defersChanges(spilled bool) bool {
 	if u.spec.StoresEpochs && u.epoch.Loading[u.op.built.Ref.Name] && u.mayLag() {
 		return false
 	}
+	// The rows of a group leave a load queue together, so nothing is gained by waiting for more.
+	if u.op.lagClass() == lag.Summing && u.load.hasRows() {
+		return false
+	}
 	// Entries that wait could be spilled, and would have to be read again.
 	return !spilled
 }

@@ -61,6 +61,7 @@ func (u *unit) followEpoch() {
 	}
 	g.role, g.exhausted = port.Role(), false
 	g.stage = state.StageOf(name, g.role.Level, g.drainedRound, class.Queues())
+	u.load.followEpoch()
 }
 
 // epochTime returns the domain time for the steps of a Run.
@@ -117,7 +118,7 @@ func (u *unit) reportEpoch(mayIdle bool) {
 
 	// The coordinator learns what is loading only from a drain, so a change needs an epoch.
 	loading := u.loadingReason(s)
-	outage := loading != "" && !u.lag.Lagging && u.op.config.Upstream.Lag() == origin.Unreachable
+	outage := loading != "" && !u.lag.Lagging && !s.queuedLoad && u.op.config.Upstream.Lag() == origin.Unreachable
 	lookupBlocked := g.trackOutage(outage, u.lane.Now())
 	r.Pending = r.Pending || lookupBlocked != g.lookupBlocked
 
@@ -130,11 +131,11 @@ func (u *unit) reportEpoch(mayIdle bool) {
 	}
 	r.Done = g.stage == epoch.Sealed && g.drainedRound == r.Round
 	if r.Done && loading == "" && u.queue.target == 0 {
-		u.currentBytes.Store(s.bytes)
+		u.lag.currentBytes.Store(s.bytes)
 	}
 	if r.Done && loading != "" {
 		absence := epoch.Absence{Cause: epoch.Loads}
-		if u.lag.Lagging {
+		if u.lag.Lagging && !s.queuedLoad { // no target would include those rows
 			absence, r.Blocked = u.lag.Absence, u.lag.Failed
 		}
 		r.Absences, r.Waiting = []epoch.Absence{absence}, loading
@@ -161,6 +162,7 @@ func (u *unit) needsOnlyInput(s *status) bool {
 	followsTime := spec.EventTime || spec.CaughtUpTime || spec.Paces || s.nextDomain != never || u.step.WantsIdle
 	hasWork := !s.done() || s.moving || s.unsettled || u.inFlight || u.pendingMarks > 0 || u.group.stage == epoch.Draining
 	loading := u.lag.Lagging || s.extension.Loading || s.extension.Transitioning || u.epoch.Loading[u.op.built.Ref.Name]
+	loading = loading || u.load.phase == loadArriving // it must not miss the drain that ends this phase
 	return !followsTime && !hasWork && !loading && !spec.TakesCalls
 }
 
@@ -214,6 +216,8 @@ func (u *unit) loadingReason(s status) string {
 	switch {
 	case u.lag.Lagging:
 		return u.lag.Reason
+	case s.queuedLoad:
+		return sortedLoadReason
 	case s.waiting && u.spec.Awaits.Lookup:
 		return "its rows wait until the table of a lookup has loaded"
 	case s.delayed && u.watermark == origin.NoTime:
@@ -268,7 +272,7 @@ func (u *unit) undrained(s status) (reason string, blocked bool) {
 // queue keeps them, because the rest of the queue may retract them before any reader misses them.
 func (u *unit) owesFailures() bool {
 	inQueue := u.lag.Lagging && u.op.lagClass().Queues() && !u.lag.Absence.AtTarget
-	return u.state.Count(tableTentative) > 0 && !inQueue
+	return u.state.Count(tableTentative) > 0 && !inQueue && !u.load.hasRows()
 }
 
 // BlockApplied implements ack.ApplyOwner.

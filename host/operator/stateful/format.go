@@ -39,6 +39,8 @@ const (
 	BranchExtensionTable
 	// tableQueued is in those branches too; see inputQueue.
 	tableQueued
+	// tableLoadQueue is in those branches too; see loadQueue.
+	tableLoadQueue
 
 	tableCount
 )

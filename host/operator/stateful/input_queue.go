@@ -16,7 +16,6 @@ import (
 	"github.com/nervix-go/nervix/host/flow/lag"
 	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/ident"
-	"github.com/nervix-go/nervix/host/kernel/lineage"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/storage/keyed"
@@ -287,10 +286,5 @@ func (q *inputQueue) takeFrom(s *Step, b keyed.Branch, input *model.Input, limit
 		builder.AppendValues(weights, nil)
 		columns = slices.Insert(columns, weightAt, builder.NewArray())
 	}
-	record := array.NewRecordBatch(schema.Arrow(), columns, int64(len(weights)))
-	for _, c := range columns {
-		c.Release()
-	}
-	times := slices.Repeat([]int64{s.Now.NS()}, len(weights))
-	return batch.New(record, s.State.Key(b), lineage.Lineage{}, times, times)
+	return newQueuedBatch(s, b, schema.Arrow(), columns, len(weights))
 }

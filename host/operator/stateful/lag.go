@@ -5,6 +5,7 @@ package stateful
 import (
 	"cmp"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
@@ -31,8 +32,11 @@ type lagState struct {
 	inputRowBytes, resultRowBytes int64
 	// published is the result of Config.Published in the epoch publishedIn.
 	published, publishedIn epoch.Number
-	// applying is set while the unit's input is a batch from its queue.
+	// applying is set while the unit's input is a batch from one of its queues.
 	applying bool
+	// currentBytes is the size of the state in the last epoch that the unit has kept up with. Any
+	// goroutine may read it.
+	currentBytes atomic.Int64
 }
 
 func (o *Operator) lagClass() lag.Class { return o.config.Spec.Lag.Class }
@@ -187,17 +191,32 @@ func (u *unit) applyQueued(l *lanes.Lane, now vtime.Logical, limit int) (applied
 		return 0
 	}
 
-	// These rows are no news for the open epoch, and a batch of the next one may be waiting.
-	g := &u.lag
-	waiting, waitingIndex, epochRows, doneRows := u.input, u.inputIndex, u.group.rows, g.done.Rows
-	u.input, u.inputIndex = runtime.Passing{In: rows}, index
-	g.applying = true
-	u.apply(l, now, u.applyRows)
-	taken := g.done.Rows - doneRows
-	u.queueInput(l, now)
-	g.applying = false
-	u.input, u.inputIndex, u.group.rows, g.done.Rows = waiting, waitingIndex, epochRows, doneRows+taken
-	return int(taken)
+	done := &u.lag.done
+	before := done.Rows
+	takenBatch{index, rows}.asInput(u, func() {
+		u.apply(l, now, u.applyRows)
+		applied = int(done.Rows - before)
+		u.queueInput(l, now)
+	})
+	done.Rows = before + int64(applied)
+	return applied
+}
+
+// A takenBatch has rows of one input that a unit has taken from one of its queues.
+type takenBatch struct {
+	input int
+	rows  *batch.Batch
+}
+
+// asInput makes the batch the input of a unit while consume runs, which must leave none of it. These
+// rows are no news for the open epoch, and a batch of the next one may be waiting.
+func (t takenBatch) asInput(u *unit, consume func()) {
+	waiting, waitingIndex, epochRows := u.input, u.inputIndex, u.group.rows
+	u.input, u.inputIndex = runtime.Passing{In: t.rows}, t.input
+	u.lag.applying = true
+	consume()
+	u.lag.applying = false
+	u.input, u.inputIndex, u.group.rows = waiting, waitingIndex, epochRows
 }
 
 // HoldQueue keeps the units that lag from working through their queues until release is called. They still
@@ -224,7 +243,7 @@ func (o *Operator) OutOfSpace() bool {
 func (o *Operator) GrowthBytes() int64 {
 	growth := o.sum().bytes
 	for _, u := range o.units {
-		growth -= u.currentBytes.Load()
+		growth -= u.lag.currentBytes.Load()
 	}
 	return growth
 }

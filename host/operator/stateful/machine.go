@@ -80,6 +80,8 @@ type Spec struct {
 	// class lag.Calling requires a Runner. Under lag.Revising, the machine may defer work as a Differ, or with
 	// Step.Again.
 	Lag lag.Policy
+	// LoadSorting has no effect unless the class of Lag queues its input.
+	LoadSorting LoadSorting
 	// IgnoresOrigins means that Input.Origins may be nil.
 	IgnoresOrigins bool
 	// Extension, if set, gives each partition an Extension. It cannot be added or removed live.
@@ -291,6 +293,8 @@ type Input struct {
 	Earlier []int64
 	// Future reports whether a low watermark of the batch lies beyond Step.Horizon.
 	Future bool
+	// Sorted reports that the rows are mostly in the order of Sortable.SortColumns.
+	Sorted bool
 }
 
 // Result is a set of rows for the operator's routes to construct their outputs from.

@@ -51,6 +51,9 @@ type Config struct {
 	LagLimits lag.Limits
 	// SimulatedPairTime makes each unit of Step.Work take that long, for a simulation in virtual time.
 	SimulatedPairTime time.Duration
+	// SimulatedLoadStep, if set, makes the operator sort even the smallest load. It is called on the lane before each
+	// step that takes rows from a load queue.
+	SimulatedLoadStep func()
 	// Published, if set, returns the newest published epoch of the views downstream.
 	Published func(*epoch.State) epoch.Number
 	// LookupLags, if set, reports whether the table of a lookup lags. Its rows then belong to no epoch.

@@ -36,6 +36,8 @@ type status struct {
 	delayed, lagging bool
 	// queueing is set while the unit lags; see package lag.
 	queueing bool
+	// queuedLoad is set while its load queue has rows, and loadDue once it may apply them.
+	queuedLoad, loadDue bool
 	// feeding is like unsettled, but omits the tracked results, which no operator reads.
 	feeding bool
 	// extension is zero without an Extension. A sum has only its Loading and Transitioning.
@@ -86,6 +88,7 @@ func (u *unit) publish(more bool) (changed bool) {
 	s.unsettled, s.full = len(u.outbox.parcels) > 0, u.outboxFull()
 	s.feeding = u.outbox.hasUntracked()
 	s.queueing = u.lag.Lagging && !u.op.config.LagsForever || u.state.Count(tableQueued) > 0
+	s.queuedLoad, s.loadDue = u.load.hasRows(), u.load.isDue()
 	if u.extension != nil {
 		s.extension = u.extension.Status(u.conditions())
 	}
@@ -111,7 +114,7 @@ func (u *unit) publish(more bool) (changed bool) {
 		}
 		o.writer.Raise(floor)
 	}
-	return s.extension.Loading != old.extension.Loading || s.queueing != old.queueing ||
+	return s.extension.Loading != old.extension.Loading || s.queueing != old.queueing || s.queuedLoad != old.queuedLoad ||
 		s.oldest != old.oldest || s.nextEvent != old.nextEvent || u.progress.Final && s.done() != old.done()
 }
 
@@ -159,7 +162,7 @@ func (u *unit) inspect(s *status) {
 // done reports whether the unit produces nothing more unless it gets input.
 func (s status) done() bool {
 	return s.started && !s.timed && !s.feeding && !s.holding && !s.differing && !s.waiting && !s.delayed &&
-		!s.queueing && len(s.awaited) == 0
+		!s.queueing && !s.queuedLoad && len(s.awaited) == 0
 }
 
 // sum merges the status of all units.
@@ -203,6 +206,8 @@ func (o *Operator) sumLocked() status {
 		all.extension.Loading = all.extension.Loading || s.extension.Loading
 		all.extension.Transitioning = all.extension.Transitioning || s.extension.Transitioning
 		all.queueing = all.queueing || s.queueing
+		all.queuedLoad = all.queuedLoad || s.queuedLoad
+		all.loadDue = all.loadDue || s.loadDue
 		all.full = all.full || s.full
 		all.nextDomain = min(all.nextDomain, s.nextDomain)
 		all.awaited = append(all.awaited, s.awaited...)
@@ -245,7 +250,7 @@ func (o *Operator) Activity() runtime.Activity {
 	due = due || (s.differing && !s.deferring || o.floorReached(s.awaited, p.Final)) && o.paused.Load() == 0
 	due = due && o.throttled.Load() == 0 && !s.sealed // the group is busy with what waits for an epoch
 	extensionDue := slices.ContainsFunc(work, PendingWork.Due) || s.extension.Loading && o.epochIsOpen()
-	queueDue := s.queueing && o.queueHolds.Load() == 0
+	queueDue := (s.queueing || s.loadDue) && o.queueHolds.Load() == 0
 	due = due || (extensionDue || queueDue) && o.paused.Load() == 0
 
 	a |= runtime.Applying.If(s.applying)
@@ -275,7 +280,7 @@ func (o output) Progress(now int64, idle origin.Idleness) origin.Progress {
 	}
 	s := o.sum()
 	lags := s.queueing && o.lagClass().Queues()
-	if !s.started || s.extension.Loading || lags { // stored and queued rows can have any event time
+	if !s.started || s.extension.Loading || lags || s.queuedLoad { // stored and queued rows can have any event time
 		return origin.Progress{HeldBy: o.name()}
 	}
 	p.Final = p.Final && s.done()

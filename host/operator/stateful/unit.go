@@ -54,12 +54,9 @@ type unit struct {
 	handles    []keyed.Branch
 	empty      emptyBranches
 
-	// currentBytes is the size of the state in the last epoch that the unit has kept up with. Any
-	// goroutine may read it.
-	currentBytes atomic.Int64
-
 	lag      lagState
 	queue    inputQueue
+	load     sortedLoad
 	userCode userCode
 
 	gathering, committing changeset
@@ -124,6 +121,7 @@ type exit struct {
 func newUnit(o *Operator, index, partitions int, b *runtime.Branch) *unit {
 	l := b.Lane()
 	u := &unit{op: o, index: index, lane: l, branch: b, status: initialStatus()}
+	u.load.unit = u
 	u.bench = o.Benches.At(l).Clone()
 	if spec := o.config.Spec.Extension; spec != nil {
 		u.extension, u.tracker = spec.New(ExtensionConfig{
@@ -153,7 +151,7 @@ func newUnit(o *Operator, index, partitions int, b *runtime.Branch) *unit {
 func (u *unit) start(l *lanes.Lane, r *restored) {
 	u.stateMu.Lock()
 	u.state = r.state
-	for _, t := range [...]keyed.Table{tableChanged, tableQueued, SharedExtensionTable} {
+	for _, t := range [...]keyed.Table{tableChanged, tableQueued, tableLoadQueue, SharedExtensionTable} {
 		u.state.ExpectScans(t)
 	}
 	u.stateMu.Unlock()
@@ -310,6 +308,9 @@ func (u *unit) Run(l *lanes.Lane) {
 		if !u.broken {
 			result := u.work(l, now)
 			more, u.group.exhausted = more || result.more, result.exhausted
+			if u.load.step(l, now, result.more) {
+				more = true
+			}
 		}
 		if u.runTask(l, now, AfterInput) {
 			more = true
@@ -407,7 +408,11 @@ func (u *unit) takeInput(l *lanes.Lane, now vtime.Logical) (more bool) {
 		}
 		return u.lag.Rows > 0
 	}
-	u.apply(l, now, u.applyRows)
+	if u.load.takesInput() {
+		u.apply(l, now, u.load.add)
+	} else {
+		u.apply(l, now, u.applyRows)
+	}
 	if !u.broken && u.emitChanges(l, now) { // they share the commit of their rows
 		return true
 	}

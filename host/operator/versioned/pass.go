@@ -84,8 +84,13 @@ func (p *partition) sendQueued(s *stateful.Step) {
 	pass := p.step.Pass()
 
 	// The first pass of a handover reads every row, which is faster in the order of the disk.
-	if p.step.Subtracts() && p.passed == 0 && s.State.(*keyed.Tables).Stats().Spilled > 0 {
+	state := s.State.(*keyed.Tables)
+	switch firstPass := p.passed == 0 && state.Stats().Spilled > 0; {
+	case firstPass && p.step.Subtracts():
 		p.machine.(HandoverMachine).Preload(s, p.queue.peek(s, pass))
+	case firstPass: // a sorted load has listed the keys in that order
+		state.SetReadAhead(true)
+		defer state.SetReadAhead(false)
 	}
 	p.queue.take(s, unsentKeys, pass, func(s *stateful.Step, b keyed.Branch, key []byte) {
 		p.queue.unsent = max(p.queue.unsent-1, 0)

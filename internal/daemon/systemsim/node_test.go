@@ -58,6 +58,9 @@ func (p *process) run() {
 		LagLimits: s.lagLimits, SimulatedPairTime: s.pairTime, SpillBytes: s.spillBytes,
 		Files: filepath.Join(s.dir, p.ID.String()), PlannedLosses: s.losses.note,
 	}
+	if s.sortsLoads {
+		environment.SimulatedLoadStep = func() { s.mu.Update(func() { s.loadSteps++ }) }
+	}
 	if len(s.Nodes) > 1 {
 		environment.Network = p.Network
 	}
@@ -70,8 +73,9 @@ func (p *process) run() {
 	node, err := daemon.Open(p.Context(), daemon.Options{
 		Data: data, Environment: environment, Log: p.Logger(level), SkipVerification: true,
 		FileRoot: s.fileRoot(), Connectors: filepath.Join(s.dir, "connectors"),
-		BuiltIn: builtin.Set{Processes: true}, // only for its descriptor of FILE
-		Guests:  daemon.GuestOptions{Max: 13}, RestorePointInterval: time.Duration(s.pointInterval.Load()),
+		BuiltIn:     builtin.Set{Processes: true}, // only for its descriptor of FILE
+		StateMemory: s.stateMemory,
+		Guests:      daemon.GuestOptions{Max: 13}, RestorePointInterval: time.Duration(s.pointInterval.Load()),
 	})
 	if err != nil {
 		if p.Alive() {

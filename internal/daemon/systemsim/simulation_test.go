@@ -63,6 +63,9 @@ type simulation struct {
 	pairTime    time.Duration
 	spillBytes  int
 	drawsStages bool
+	// sortsLoads makes every view sort its load. stateMemory is daemon.Options.StateMemory.
+	sortsLoads  bool
+	stateMemory int64
 	// pointInterval is daemon.Options.RestorePointInterval for the nodes that start from now on.
 	pointInterval atomic.Int64
 	// rng draws all that the seed fixes. The number of draws must not depend on what the nodes do.
@@ -98,6 +101,8 @@ type simulation struct {
 	producers, readers int
 	// logEntries and deletes count the commits of the log, and the deletes in all sinks.
 	logEntries, deletes int
+	// loadSteps counts the steps of sorted loads.
+	loadSteps int
 }
 
 // simulate starts the nodes with the empty tables events and orders, runs a script, and checks that
