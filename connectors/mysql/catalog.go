@@ -262,7 +262,7 @@ func (c catalog) describe(defaultSchema string) (all descriptor.Catalog) {
 		for _, column := range t.columns {
 			d.Columns = append(d.Columns, descriptor.SourceColumn{
 				Name: column.name, Type: column.sqlType(), SourceType: column.sourceType(), Comparison: column.comparison(),
-				Labels: column.enumLabels(),
+				Labels: column.enumLabels(), PostgresType: column.postgresType(),
 			})
 		}
 		all.Tables = append(all.Tables, d)

@@ -57,6 +57,26 @@ func (c *catalogColumn) sqlType() string {
 	return "BIGINT"
 }
 
+// postgresTypes has the types of PostgreSQL that hold all values of MySQL's. A TIME can be negative or exceed a day.
+var postgresTypes = map[string]string{
+	"tinyint": "smallint", "year": "smallint", "smallint": "smallint", "mediumint": "integer", "int": "integer",
+	"datetime": "timestamp", "timestamp": "timestamptz", "time": "interval", "json": "jsonb", "uuid": "uuid",
+}
+
+// postgresType returns descriptor.SourceColumn.PostgresType.
+func (c *catalogColumn) postgresType() string {
+	unsigned := strings.Contains(c.fullType, "unsigned")
+	switch {
+	case c.dataType == "smallint" && unsigned:
+		return "integer"
+	case c.dataType == "int" && unsigned:
+		return ""
+	case c.dataType == "decimal" && c.sqlType() == "VARCHAR":
+		return fmt.Sprintf("numeric(%d,%d)", c.precision, c.scale)
+	}
+	return postgresTypes[c.dataType]
+}
+
 // expression selects a column so that it has the same text as in the log.
 func (c *catalogColumn) expression() string {
 	switch {

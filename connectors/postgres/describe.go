@@ -204,7 +204,7 @@ func (d *describedTable) sourceTable(user string, whole bool) descriptor.SourceT
 			column.Labels = nil
 		}
 		if c.Builtin { // a target may lack any other type
-			column.SourceType = c.Spelling
+			column.SourceType, column.PostgresType = c.Spelling, c.postgresType()
 		}
 		t.Columns = append(t.Columns, column)
 		if slices.Contains(d.Key, c.Name) {
@@ -294,6 +294,30 @@ func (c describedColumn) sqlType() string {
 		return element + "[]"
 	}
 	return element
+}
+
+// postgresType returns descriptor.SourceColumn.PostgresType for a built-in type.
+func (c describedColumn) postgresType() string {
+	if c.Dimensions > 1 {
+		return ""
+	}
+	switch strings.TrimPrefix(c.TypeName, "_") {
+	case "int2", "int4", "varchar", "uuid", "json", "jsonb", "time", "timestamp", "timestamptz":
+		return c.Spelling
+	case "numeric":
+		if strings.HasPrefix(c.sqlType(), "VARCHAR") {
+			return c.Spelling
+		}
+	case "bpchar":
+		if !c.Array && c.TypeModifier >= 0 {
+			return c.Spelling
+		}
+	case "interval":
+		if !c.Array {
+			return "interval" // its fields and precision only round what is written
+		}
+	}
+	return ""
 }
 
 // opaqueTypes matches the names of types whose order is not that of their text.

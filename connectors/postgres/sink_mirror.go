@@ -83,7 +83,10 @@ type outdatedColumn struct {
 }
 
 // wideTypes has outdatedColumn.wideType by the SQL type of the values.
-var wideTypes = map[string]string{"VARCHAR": "text", "VARCHAR[]": "text[]", "BIGINT": "bigint", "BIGINT[]": "bigint[]"}
+var wideTypes = map[string]string{
+	"VARCHAR": "text", "SMALLINT": "bigint", "INTEGER": "bigint", "BIGINT": "bigint",
+	"VARCHAR[]": "text[]", "SMALLINT[]": "bigint[]", "INTEGER[]": "bigint[]", "BIGINT[]": "bigint[]",
+}
 
 // outdatedColumns compares the columns with their source, and updates their warnings.
 func (s *sink) outdatedColumns(ctx context.Context, conn *pgconn.PgConn) (outdated []outdatedColumn, _ error) {

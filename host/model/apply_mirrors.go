@@ -92,7 +92,7 @@ func (q *refreshQueue) run(c *candidate) {
 		if result.Mirror != nil {
 			c.put(change, result.Mirror, c.entry(ref).origin)
 		}
-		for _, d := range errs {
+		for _, d := range append(errs, c.checkIncludingTypes(mirror)...) {
 			c.atChange(change, d)
 		}
 		maps.Copy(c.sql.sourceResets, result.Resets)
@@ -109,7 +109,7 @@ func (q *refreshQueue) report() []string {
 }
 
 func mirrorDomain(c *candidate) mirrors.Domain {
-	return mirrors.Domain{Before: c.base, After: c.now, Describe: c.describe}
+	return mirrors.Domain{Before: c.base, After: c.now, Describe: c.describe, Dialect: c.dialect}
 }
 
 // mirror checks the clients of a mirror.

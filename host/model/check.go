@@ -106,7 +106,7 @@ type Candidate struct {
 	Warnings fault.Diagnostics
 	// MirrorWarnings names the tables and changes that a new or refreshed mirror does not follow.
 	MirrorWarnings []string
-	// SampleReports describes the columns that LIKE SOURCE has inferred from JSON or CSV.
+	// SampleReports describes the columns that LIKE SOURCE has inferred, if the user should check their types.
 	SampleReports []string
 
 	base        catalog.Catalog // before the changes, but with their renames

@@ -37,6 +37,9 @@ func (c *candidate) inferColumns(e *entry) (failure *generations.Outcome) {
 	if !c.now.HasDependencies(table) { // the builder reports that
 		return &generations.Outcome{}
 	}
+	if errs := c.checkIncludingTypes(table); errs != nil {
+		return &generations.Outcome{Errors: errs}
+	}
 	source, errs := c.describeTable(table)
 	if source == nil && errs == nil {
 		return &generations.Outcome{}
@@ -53,6 +56,9 @@ func (c *candidate) inferColumns(e *entry) (failure *generations.Outcome) {
 	}
 	if errs != nil {
 		return &generations.Outcome{Errors: errs}
+	}
+	if warning := infer.TypeWarning(table); warning != "" {
+		c.sampleReports = append(c.sampleReports, object(c.now.Ref(table))+warning)
 	}
 	e.def, e.written, c.now = table, table, c.now.With(table)
 	return nil
@@ -104,7 +110,7 @@ func (c *candidate) describeTable(table *ast.CreateTable) (*descriptor.SourceTab
 		return nil, infer.SourceError(span, "the columns of the source cannot be read: "+err.Error(),
 			"LIKE SOURCE connects when the table is created; fix the cause, or declare the columns if it is only unavailable")
 	}
-	source := found.Tables[0]
+	source := infer.ChoiceFor(c.dialect, table.Like.IncludingTypes).Apply(found.Tables[0])
 	if sampled {
 		c.sampleReports = append(c.sampleReports, infer.SampleReport(table, found)...)
 	}

@@ -61,6 +61,9 @@ func changeSchema(shared, relay *types.Schema, table descriptor.CapturedTable) *
 		}
 		at, _ := relay.Index(ident.Name(column.Field))
 		stored := relay.Field(at)
+		if stored.Type.Scalar == types.Decimal && column.Form == descriptor.FormText { // the route converts it
+			stored.Type = types.Of(types.String)
+		}
 		fields = append(fields, types.Field{Name: member, Type: stored.Type, Optional: true, Sensitive: stored.Sensitive})
 	}
 	fields = append(fields, types.Field{Name: descriptor.ChangeRecordKey, Type: types.Of(types.String), Optional: true})

@@ -37,7 +37,7 @@ func CompileAdHoc(
 	}
 
 	result, explain = stream.AdHoc(ctx, env, rewritten, bound.Limit, bound.Offset)
-	result.InOrder = bound.InOrder
+	result.InOrder, result.Warning = bound.InOrder, bound.Warning
 	computed := 0
 	var fields []plan.Field
 	for i, sensitive := range bound.Sensitive {

@@ -72,6 +72,12 @@ type SourceColumn struct {
 	RawJSON bool `json:"raw_json,omitempty"`
 	// SourceType is the type in the source's own dialect. Sinks receive it as TargetColumn.SourceType.
 	SourceType string `json:"source_type,omitempty"`
+	// PostgresType is set if PostgreSQL has a type that describes the column better than Type, such as
+	// integer, jsonb or timestamp(3). INCLUDING TYPES chooses it. The source must send values that are valid
+	// for it, because the host does not check or normalize text.
+	PostgresType string `json:"postgres_type,omitempty"`
+	// HasPostgresType means that the table's column has that type. Only the host sets it.
+	HasPostgresType bool `json:"has_postgres_type,omitempty"`
 	// ID identifies the column within its table across renames. It is empty if the source has no such id.
 	ID string `json:"id,omitempty"`
 	// Comparison is set for a VARCHAR that the source does not compare byte by byte. In a list, it

@@ -25,7 +25,7 @@ const (
 
 var scalarKinds = map[string]scalarKind{
 	"BIGINT": kindExact, "DECIMAL": kindExact, "REAL": kindReal, "DOUBLE": kindDouble, "BOOLEAN": kindBool,
-	"DATE": kindTime, "TIMESTAMP": kindTime,
+	"DATE": kindTime, "TIMESTAMP": kindTime, "SMALLINT": kindExact, "INTEGER": kindExact,
 }
 
 type valueType struct {

@@ -81,7 +81,7 @@ func onlyProjects(parts []ast.Definition) bool {
 // onlyAddsColumns reports whether view is old with further items in its select list.
 func (c *compilation) onlyAddsColumns(old, view *ast.CreateView) bool {
 	before := old.Query.Selects[0].Items
-	if len(view.Query.Selects[0].Items) <= len(before) {
+	if len(view.Query.Selects[0].Items) <= len(before) || view.Query.Columns != nil { // those name results by position
 		return false
 	}
 	fields := c.Before.RelayFields(old.DefName())

@@ -61,6 +61,10 @@ func WithInferred(table *ast.CreateTable, source *descriptor.SourceTable) (*ast.
 		if excluded[i] {
 			continue
 		}
+		if column.HasPostgresType {
+			merged.Columns = append(merged.Columns, sourceTypedColumn(column, table.Like.Node))
+			continue
+		}
 		typ, errs := parse.SQLType(column.Type)
 		if len(errs) > 0 {
 			return nil, SourceError(span, "no SQL type holds the values of the column `"+column.Name+"`",

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/nervix-go/nervix/host/model/infer"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/plugins/descriptor"
 )
@@ -16,7 +17,7 @@ import (
 //   - A table without a key gets ast.RowIDField.
 //   - A text column has the source's text of a column whose type cannot hold all values, such as the
 //     year 9999 in a TIMESTAMP. The target is written from it. Only a table that has had such a value
-//     gets any, because they cost space and time.
+//     gets any, because they cost space and time. See withConvertedTexts for the exception.
 //   - An alias keeps the former name of a renamed column for its views.
 
 // textSuffix follows the name of a column in that of its text column.
@@ -75,7 +76,10 @@ func withColumnsOf(old, next descriptor.SourceTable) descriptor.SourceTable {
 }
 
 func aliasOf(c descriptor.SourceColumn, name string) descriptor.SourceColumn {
-	return descriptor.SourceColumn{Name: name, Type: c.Type, CopyOf: c.Name, Comparison: c.Comparison, Labels: c.Labels}
+	return descriptor.SourceColumn{
+		Name: name, Type: c.Type, CopyOf: c.Name, Comparison: c.Comparison, Labels: c.Labels,
+		PostgresType: c.PostgresType, HasPostgresType: c.HasPostgresType,
+	}
 }
 
 // withAliasesOf adds the aliases of old to a table that is reset, so that its views stay valid.
@@ -107,12 +111,18 @@ func withTexts(t descriptor.SourceTable, copiesTypes bool) descriptor.SourceTabl
 		if !wanted || c.ID == droppedID || slices.Contains(t.Key, c.Name) || t.Columns[t.ValueIndex(i)].AsText {
 			continue
 		}
-		text := descriptor.SourceColumn{Name: c.Name + textSuffix, Type: "VARCHAR", CopyOf: c.Name, AsText: true}
-		for columnIndex(t, text.Name) >= 0 {
-			text.Name += "_"
-		}
-		t.Columns = append(slices.Clip(t.Columns), text)
+		t = withText(t, c.Name)
 	}
+	return t
+}
+
+// withText adds the text column for the column with a name.
+func withText(t descriptor.SourceTable, name string) descriptor.SourceTable {
+	text := descriptor.SourceColumn{Name: name + textSuffix, Type: "VARCHAR", CopyOf: name, AsText: true}
+	for columnIndex(t, text.Name) >= 0 {
+		text.Name += "_"
+	}
+	t.Columns = append(slices.Clip(t.Columns), text)
 	return t
 }
 
@@ -123,7 +133,11 @@ func forTarget(t descriptor.SourceTable, s sides) descriptor.SourceTable {
 	}
 	if s.hasTarget && !s.copiesTypes {
 		t.Columns = slices.DeleteFunc(slices.Clone(t.Columns), func(c descriptor.SourceColumn) bool {
-			return c.AsText && t.Columns[columnIndex(t, c.CopyOf)].Type != "TIMESTAMP"
+			if !c.AsText {
+				return false
+			}
+			original := t.Columns[columnIndex(t, c.CopyOf)]
+			return original.Type != "TIMESTAMP" && !infer.ConvertsText(original)
 		})
 	}
 	return t

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/nervix-go/nervix/host/model/infer"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/plugins/descriptor"
 )
@@ -42,11 +43,13 @@ func evolve(old, now descriptor.SourceTable, copiesTypes bool) (next descriptor.
 	next.Columns = nil
 	for _, was := range old.Columns {
 		is, exists := current[was.Name]
-		if exists && was.Type == "VARCHAR" && is.SourceType == was.SourceType && slices.Contains(now.Key, is.Name) {
-			is.Type = was.Type // the key became text for a value that the source has not found this time
+		wasText := was.Type == "VARCHAR" && is.Type != was.Type
+		if exists && wasText && is.SourceType == was.SourceType && slices.Contains(now.Key, is.Name) {
+			// The key became text for a value that the source has not found this time.
+			is.Type, is.PostgresType, is.HasPostgresType = was.Type, "", false
 		}
-		if exists && is.Type != was.Type {
-			return now, fmt.Sprintf("the type of its column %s changes from %s to %s", was.Name, was.Type, is.Type)
+		if exists && (is.Type != was.Type || !infer.SameBehavior(was, is)) {
+			return now, fmt.Sprintf("the type of its column %s changes from %s to %s", was.Name, typeName(was), typeName(is))
 		}
 		if exists && copiesTypes && is.SourceType != was.SourceType && roundingType.MatchString(was.SourceType) {
 			return now, fmt.Sprintf("the type of its column %s changes from %s to %s, so its copy may round values",

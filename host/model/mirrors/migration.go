@@ -41,7 +41,7 @@ func migrate(s sides, old, now descriptor.SourceTable) (next descriptor.SourceTa
 		}
 		if keyIndex >= 0 {
 			key[keyIndex] = is.Name
-			next.History.Rekeyed = next.History.Rekeyed || is.Type != was.Type
+			next.History.Rekeyed = next.History.Rekeyed || is.Type != was.Type && !togglesIntegerType(s, was, is)
 		}
 		next.Columns = append(next.Columns, is)
 		unmatched = slices.Delete(unmatched, at, at+1)
@@ -65,7 +65,7 @@ func migrateColumn(s sides, was, is descriptor.SourceColumn, inKey bool) (descri
 	if is.Name != was.Name {
 		is.FormerNames = appendHistory(was.FormerNames, was.Name)
 	}
-	if !s.hasTarget {
+	if !s.hasTarget || togglesIntegerType(s, was, is) {
 		return is, true
 	}
 	if !s.swapsTables && is.Type != was.Type { // the sink replaces just the column
@@ -86,7 +86,7 @@ func migrateColumn(s sides, was, is descriptor.SourceColumn, inKey bool) (descri
 // convertsInPlace reports whether a server keeps the meaning of the values when it alters a column from
 // one inferred type to another.
 func convertsInPlace(from, to string) bool {
-	isExact := func(t string) bool { return t == "BIGINT" || strings.HasPrefix(t, "DECIMAL") }
+	isExact := func(t string) bool { return isInteger(t) || strings.HasPrefix(t, "DECIMAL") }
 	switch {
 	case from == "BLOB", strings.HasSuffix(from, "[]"), strings.HasSuffix(to, "[]"):
 		return false

@@ -46,11 +46,12 @@ func sourceTable(schema, name string, columns ...string) descriptor.SourceTable 
 type mirrorDomain struct {
 	t *testing.T
 	catalog.Catalog
-	tables []descriptor.SourceTable
+	tables  []descriptor.SourceTable
+	dialect ast.Dialect
 }
 
 func newMirrorDomain(t *testing.T, text string, tables ...descriptor.SourceTable) *mirrorDomain {
-	d := &mirrorDomain{t, catalog.Catalog{Domain: "d"}, tables}
+	d := &mirrorDomain{t: t, Catalog: catalog.Catalog{Domain: "d"}, tables: tables}
 	d.do(mirrorClients + text)
 	return d
 }
@@ -68,7 +69,8 @@ func (d *mirrorDomain) describe(q infer.Query) (found descriptor.Catalog, _ erro
 }
 
 func (d *mirrorDomain) try(changes ...ast.Statement) (*model.Candidate, fault.Diagnostics) {
-	return model.CheckChanges(d.Catalog, changes, model.Started(1, true), modeltest.WithSQL, model.DescribeSources(d.describe))
+	return model.CheckChanges(d.Catalog, changes, model.Started(1, true), modeltest.WithSQL, model.DescribeSources(d.describe),
+		model.Dialect(d.dialect))
 }
 
 func (d *mirrorDomain) apply(changes ...ast.Statement) *model.Candidate {
@@ -408,5 +410,34 @@ func TestMirrorSkipsTablesOfOnlineSchemaChanges(t *testing.T) {
 	slices.Sort(names)
 	if got := strings.Join(names, " "); got != skipped {
 		t.Errorf("got %s, want %s", got, skipped)
+	}
+}
+
+func TestIncludingTypes(t *testing.T) {
+	const mirror = "CREATE MIRROR shop INCLUDING TYPES FROM MYSQL db TO CLICKHOUSE ch;"
+	orders := func(createdType string) []descriptor.SourceTable {
+		table := sourceTable("", "orders", "id BIGINT", "wait VARCHAR", "created TIMESTAMP")
+		for i, name := range []string{"integer", "interval", createdType} {
+			table.Columns[i].PostgresType = name
+		}
+		return []descriptor.SourceTable{table}
+	}
+	d := newMirrorDomain(t, "", orders("timestamp(3)")...)
+	if _, errs := d.try(nspltest.Parse[ast.Statement](t, mirror)...); !strings.Contains(fmt.Sprint(errs), "PostgreSQL's dialect") {
+		t.Errorf("in DuckDB's dialect, got the errors %v", errs)
+	}
+	d.dialect = ast.Postgres
+	d.do(mirror)
+	if got := d.columns("shop_orders"); got != "id wait created wait__text" {
+		t.Errorf("got the columns %s", got)
+	}
+	for _, step := range []struct {
+		createdType string
+		resets      bool
+	}{{"timestamp(6)", false}, {"timestamptz", true}, {"timestamptz(3)", false}} {
+		d.tables = orders(step.createdType)
+		if c := d.refreshAutomatically(); (len(c.Restarts) > 0) != step.resets {
+			t.Errorf("%s resets %v", step.createdType, c.Restarts)
+		}
 	}
 }

@@ -22,6 +22,7 @@ type Domain struct {
 	Before, After catalog.Catalog
 	// Describe asks a source for its tables. It is nil in a check without a node.
 	Describe infer.Describer
+	Dialect  ast.Dialect
 }
 
 // A Request is a CREATE or REFRESH of a mirror.
@@ -116,7 +117,7 @@ func (r *refresh) follow(members []*ast.CreateTable, found descriptor.Catalog) {
 		case t.Skipped != "" && len(t.Columns) == 0: // the source does not offer this table, or part of it
 			omissions = append(omissions, t)
 		default:
-			selected[identityOf(t)] = withRowID(t)
+			selected[identityOf(t)] = withRowID(infer.ChoiceFor(r.Dialect, r.mirror.IncludingTypes).Apply(t))
 		}
 	}
 
@@ -147,6 +148,7 @@ func (r *refresh) follow(members []*ast.CreateTable, found descriptor.Catalog) {
 	for _, t := range omissions {
 		r.skip(t, t.Skipped)
 	}
+	r.warnOfTypes()
 	r.warnOfUnmatched("TABLES", r.mirror.Tables, found.Tables)
 	r.warnOfUnmatched("EXCEPT", r.mirror.Except, found.Tables)
 }
@@ -190,7 +192,7 @@ func (r *refresh) adoptMembers() []*ast.CreateTable {
 
 // addMember derives a member for a table that the mirror does not have yet, or records why it cannot.
 func (r *refresh) addMember(source descriptor.SourceTable) {
-	table, problem := r.checkedTable(r.newMemberName(source), source)
+	table, problem := r.checkedTable(r.newMemberName(source), withConvertedTexts(source))
 	switch {
 	case problem != "":
 		r.skip(source, problem)

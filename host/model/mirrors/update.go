@@ -12,6 +12,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model/astutil"
 	"github.com/nervix-go/nervix/host/model/catalog"
+	"github.com/nervix-go/nervix/host/model/infer"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/plugins/descriptor"
 )
@@ -28,6 +29,7 @@ func (r *refresh) updateMember(old *ast.CreateTable, source descriptor.SourceTab
 	source = withKnownTypes(*old.Inferred, source)
 	source.History = r.historyOf(old)
 	u := r.planUpdate(old, source)
+	u.next = withConvertedTexts(u.next)
 	if source.History.HasUnfitValues && r.mirror.Target != nil {
 		u.next = r.addTexts(old, u.next)
 	}
@@ -140,7 +142,7 @@ func (r *refresh) canKeepReaders(member *ast.CreateTable, next descriptor.Source
 	guessed := false
 	for _, was := range withoutCopies(stored).Columns {
 		is := next.Columns[successorIndex(next, was.Name)]
-		if is.Type != was.Type || is.SourceType != was.SourceType {
+		if is.Type != was.Type || is.SourceType != was.SourceType || !infer.SameBehavior(was, is) {
 			return false
 		}
 		guessed = guessed || is.Name != was.Name && (is.ID == "" || is.ID != was.ID)

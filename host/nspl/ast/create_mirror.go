@@ -10,11 +10,12 @@ import (
 // NamespaceOption is the NAMESPACE of a mirror's target. It precedes the name of each table.
 const NamespaceOption = "namespace"
 
-// CreateMirror is `CREATE MIRROR name FROM Source [TABLES (globs)] [EXCEPT (globs)] [TO Target]
-// [VERIFY EVERY duration]`. Its members are a table for each selected table of the source and, if there
-// is a target, an emitter for each.
+// CreateMirror is `CREATE MIRROR name [INCLUDING TYPES] FROM Source [TABLES (globs)] [EXCEPT (globs)]
+// [TO Target] [VERIFY EVERY duration]`. Its members are a table for each selected table of the source and,
+// if there is a target, an emitter for each.
 type CreateMirror struct {
 	Create
+	IncludingTypes bool `shape:"omitzero"`
 	Source         Connection
 	Tables, Except []Text
 	// Target is nil if TO is omitted.

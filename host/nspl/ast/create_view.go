@@ -70,10 +70,11 @@ type CreateTable struct {
 	OnError *MessagePolicy `shape:"omitzero"`
 }
 
-// LikeSource is `LIKE SOURCE [EXCLUDE (Exclude)]`.
+// LikeSource is `LIKE SOURCE [INCLUDING TYPES] [EXCLUDE (Exclude)]`.
 type LikeSource struct {
 	Node
-	Exclude []SQLName
+	IncludingTypes bool `shape:"omitzero"`
+	Exclude        []SQLName
 }
 
 // TableColumn is `Name Type [NOT NULL] [SENSITIVE] [AS Computed]`. A computed column may omit its type.
@@ -101,6 +102,8 @@ type TableColumn struct {
 	Identity *Identity `shape:"omitzero"`
 	// TypeText is the SQL of the type. For a SERIAL, it is that of its integers.
 	TypeText string `shape:"-"`
+	// SourceTyped means that the type is descriptor.SourceColumn.PostgresType. It has no syntax.
+	SourceTyped bool `shape:"-"`
 }
 
 // Cast returns a cast of a value, which may be nil, to the type of the column. function is its Text.
@@ -139,8 +142,8 @@ type Watermark struct {
 	IdleTimeout *SQLExpr `shape:"omitzero"`
 }
 
-// CreateView is `CREATE [OR REPLACE] [MATERIALIZED] VIEW name [PARALLELISM n] [PRIMARY KEY (Key)]
-// [ON MESSAGE ERROR policy] [NOT MATERIALIZED] [ACCEPT LOSS] AS Query`.
+// CreateView is `CREATE [OR REPLACE] [MATERIALIZED] VIEW name [PARALLELISM n] [(Query.Columns)]
+// [PRIMARY KEY (Key)] [ON MESSAGE ERROR policy] [NOT MATERIALIZED] [ACCEPT LOSS] AS Query`.
 type CreateView struct {
 	Create
 	Materialized bool
@@ -207,6 +210,20 @@ func (c *CreateTable) Captured() bool {
 		return !c.Source.Inline() && c.Decode == (Coding{})
 	}
 	return c.Source.Form.Traits().Captures
+}
+
+// OtherSourceType returns the type that INCLUDING TYPES would give column i, if it is inferred without that
+// clause and the results of queries can differ. Otherwise it returns "". c may be nil.
+func (c *CreateTable) OtherSourceType(i int) string {
+	if c == nil || c.Inferred == nil || i >= len(c.Columns) || c.Columns[i].TypeNames != nil || c.Columns[i].Computed != nil {
+		return ""
+	}
+	for _, source := range c.Inferred.Columns[min(i, len(c.Inferred.Columns)):] { // EXCLUDE only moves columns forward
+		if source.Name == c.Columns[i].Name.Text {
+			return source.PostgresType
+		}
+	}
+	return ""
 }
 
 // DefKind returns KindView.

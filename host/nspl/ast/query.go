@@ -27,6 +27,9 @@ type Query struct {
 	Text  SQLText
 	// Zone is the name in USING TIME ZONE after the outermost query, or empty.
 	Zone string `shape:"omitzero"`
+	// Columns has the names in `CREATE VIEW v (a, b)`, which replace those of the first results. They are
+	// not part of Text.
+	Columns []SQLName `shape:"omitzero"`
 	// OfView marks a subquery that a session has put in place of a view. It has no syntax.
 	OfView bool `shape:"omitzero"`
 	// Stored, Uncorrected and ExactProducts are set by CreateView.StoredQuery. They have no syntax.

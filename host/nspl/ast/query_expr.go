@@ -158,3 +158,11 @@ type SQLFrameBound struct {
 	Kind   BoundKind
 	Offset *SQLExpr
 }
+
+// TimePrecision returns the n of a cast to timestamp(n) or time(n), and reports whether e is one.
+func (e *SQLExpr) TimePrecision() (n int, ok bool) {
+	if e.Spelling.HasLength && (e.Type.Scalar == types.Datetime || e.Type.Scalar == types.Time) {
+		return e.Spelling.Length, true
+	}
+	return 0, false
+}

@@ -12,8 +12,10 @@ import (
 )
 
 func parseCreateMirror(p *parser, _ ast.Ident) created {
+	includingTypes := p.accept("INCLUDING TYPES")
 	p.expect("FROM")
 	s := &ast.CreateMirror{Source: p.mirrorSide(func(f ast.ShortForm) *ast.ShortSide { return f.Source.Mirror })}
+	s.IncludingTypes = includingTypes
 	s.Tables = p.globs("TABLES")
 	s.Except = p.globs("EXCEPT")
 	if p.accept("TO") {

@@ -18,8 +18,11 @@ func parseCreateMaterializedView(p *parser, _ ast.Ident) created { return p.view
 
 func (p *parser) view(materialized bool) *ast.CreateView {
 	s := &ast.CreateView{Materialized: materialized, Parallelism: p.parallelism()}
+	var columns []ast.SQLName
 	if p.tok.IsSign("(") {
-		p.unsupported("a list of columns after the name of a view", "name the columns in the query, with AS")
+		start := p.tok.Span.Offset
+		columns = p.sqlNames()
+		p.checkPrintable(start)
 	}
 	if p.accept("PRIMARY KEY") {
 		start := p.tok.Span.Offset
@@ -40,6 +43,7 @@ func (p *parser) view(materialized bool) *ast.CreateView {
 	p.expect("AS")
 	p.sql.inPlainView = !materialized
 	s.Query = p.outermostQuery()
+	s.Query.Columns = columns
 	p.sql.inPlainView = false
 	if materialized {
 		p.withData()
@@ -189,7 +193,7 @@ func (p *parser) likeSource(s *ast.CreateTable) {
 	}
 	start := p.tok.Span.Offset
 	p.expect("LIKE SOURCE")
-	s.Like = &ast.LikeSource{}
+	s.Like = &ast.LikeSource{IncludingTypes: p.accept("INCLUDING TYPES")}
 	if p.accept("EXCLUDE") {
 		s.Like.Exclude = p.sqlNames()
 	}
@@ -225,19 +229,7 @@ func (p *parser) tableColumn(s *ast.CreateTable) ast.TableColumn {
 	start := p.tok.Span.Offset
 	c := ast.TableColumn{Name: p.anySQLName(classNewName)}
 	if !p.is("AS") {
-		p.skipCatalogSchema()
-		c.Date = p.is("DATE")
-		p.sql.typeNames = nil
-		c.Zoned = p.distinctTypeName() == "TIMESTAMPTZ"
-		p.columnType(&c)
-		c.TypeNames = p.sql.typeNames
-		c.Spelling = p.sql.spelling
-		c.JSON = slices.Contains(c.TypeNames, "JSON")
-		if c.JSON && !c.Type.IsScalar() {
-			p.unsupportedAt(p.spanFrom(start), "JSON inside the type of a column",
-				"declare the whole column as JSON, and cast it in the query")
-		}
-		c.Date = c.Date && c.Type.IsScalar()
+		p.declaredType(&c, start)
 	}
 	p.columnConstraints(s, &c)
 	if p.accept("AS") {
@@ -250,6 +242,23 @@ func (p *parser) tableColumn(s *ast.CreateTable) ast.TableColumn {
 	}
 	c.Node = p.from(start)
 	return c
+}
+
+// declaredType parses the type of a column whose declaration begins at the offset start.
+func (p *parser) declaredType(c *ast.TableColumn, start int) {
+	p.skipCatalogSchema()
+	c.Date = p.is("DATE")
+	p.sql.typeNames = nil
+	c.Zoned = p.distinctTypeName() == "TIMESTAMPTZ"
+	p.columnType(c)
+	c.TypeNames = p.sql.typeNames
+	c.Spelling = p.sql.spelling
+	c.JSON = slices.Contains(c.TypeNames, "JSON")
+	if c.JSON && !c.Type.IsScalar() {
+		p.unsupportedAt(p.spanFrom(start), "JSON inside the type of a column",
+			"declare the whole column as JSON, and cast it in the query")
+	}
+	c.Date = c.Date && c.Type.IsScalar()
 }
 
 // columnConstraints parses the constraints of a column, in any order.

@@ -89,6 +89,16 @@ func Expr(src string) (ast.Expr, fault.Diagnostics) { return fragment(src, (*par
 // SQLType parses a text that is one type of SQL.
 func SQLType(src string) (types.Type, fault.Diagnostics) { return fragment(src, (*parser).sqlType) }
 
+// ColumnType parses a text that is one type of SQL, and returns a column without a name that has it. An
+// INTEGER has 32 bits.
+func ColumnType(src string) (ast.TableColumn, fault.Diagnostics) {
+	return fragment(src, func(p *parser) (column ast.TableColumn) {
+		p.declaredType(&column, 0)
+		column.Type = narrowIntegers(column)
+		return column
+	})
+}
+
 // fragment parses a whole text by one rule of the grammar.
 func fragment[T any](src string, rule func(*parser) T) (none T, _ fault.Diagnostics) {
 	if d := invalidEncoding(src); d != nil {

@@ -65,6 +65,9 @@ func (p *printer) createView(s *ast.CreateView) {
 		head += "MATERIALIZED "
 	}
 	head += "VIEW " + name(s.Name) + LabelsClause(s.Labels) + parallelism(s.Parallelism)
+	if len(s.Query.Columns) > 0 {
+		head += " " + columnList(s.Query.Columns)
+	}
 	if len(s.Key) > 0 {
 		head += " PRIMARY KEY " + columnList(s.Key)
 	}
@@ -80,6 +83,29 @@ func (p *printer) createView(s *ast.CreateView) {
 	}
 	p.line(0, head+" AS")
 	p.line(2, s.Query.Text.Value)
+}
+
+// ViewQuery returns a query that has the rows and the column names of a view.
+func ViewQuery(view *ast.CreateView) string {
+	q := view.Query
+	if len(q.Columns) == 0 {
+		return q.Text.Value
+	}
+
+	// EMIT FINAL and USING TIME ZONE must stay outside the subquery.
+	text, end := q.Text.Value, len(q.Text.Value)
+	if q.Final || q.Zone != "" {
+		keyword := "USING"
+		if q.Final {
+			keyword = "EMIT"
+		}
+		for t := lex.SQL(text, 0); t.Kind != lex.EOF; t = lex.SQL(text, t.Span.End()) {
+			if t.IsWord(keyword) {
+				end = t.Span.Offset
+			}
+		}
+	}
+	return strings.TrimSpace("SELECT * FROM (" + text[:end] + ") AS v " + columnList(q.Columns) + " " + text[end:])
 }
 
 // Retention returns what follows the keyword RETENTION. r is nil for NONE.
@@ -116,7 +142,11 @@ func columnList(columns []ast.SQLName) string {
 }
 
 func (p *printer) createMirror(s *ast.CreateMirror) {
-	p.line(0, "CREATE MIRROR "+name(s.Name))
+	head := "CREATE MIRROR " + name(s.Name)
+	if s.IncludingTypes {
+		head += " INCLUDING TYPES"
+	}
+	p.line(0, head)
 	p.connection("FROM ", s.Source, *s.Source.Form.Short().Source.Mirror, ast.Values{})
 	p.globs("TABLES", s.Tables)
 	p.globs("EXCEPT", s.Except)

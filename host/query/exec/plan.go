@@ -61,6 +61,9 @@ type Plan struct {
 // Parameters describes $1, $2 and so on. Like the results of the other methods, it must not be changed.
 func (p *Plan) Parameters() []query.Column { return p.parameters }
 
+// Warning returns sqlapi.AdHocPlan.Warning.
+func (p *Plan) Warning() fault.Warning { return p.compiled.Warning }
+
 // Columns describes the result.
 func (p *Plan) Columns() []query.Column { return p.columns }
 

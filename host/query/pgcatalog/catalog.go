@@ -13,7 +13,6 @@ import (
 
 	"github.com/nervix-go/nervix/host/expr/pgfunc"
 	"github.com/nervix-go/nervix/host/nspl/ast"
-	"github.com/nervix-go/nervix/host/query/pgtypes"
 )
 
 const (
@@ -208,7 +207,7 @@ func (c *catalog) addUserObjects() {
 		for i, column := range r.Columns {
 			o.attributes = append(o.attributes, attribute{
 				field: field{column.Name, column.pgType()}, defaultSQL: column.Default,
-				modifier: int64(cmp.Or(column.Modifier, pgtypes.Modifier(column.Type))),
+				modifier: int64(column.typeModifier()),
 				notNull:  column.NotNull, position: int64(i + 1),
 			})
 		}

@@ -119,6 +119,8 @@ type Column struct {
 	// OID and Modifier, unless they are 0, override those that follow from Type.
 	OID      uint32
 	Modifier int32
+	// WholeSeconds marks a timestamp(0) or time(0), whose modifier is 0.
+	WholeSeconds bool
 	// Default is SQL, or empty.
 	Default string
 	// Identity is nil unless the column has a sequence. Sequence is the name of that.

@@ -142,10 +142,13 @@ func Modifier(t types.Type) int32 {
 	return -1
 }
 
-// ColumnModifier is Modifier for a column, which may also have the length of a text.
+// ColumnModifier is Modifier for a column, which may also have the length of a text or the precision of a time.
 func ColumnModifier(c query.Column) int32 {
 	if c.Origin.Length > 0 {
 		return int32(c.Origin.Length) + 4
+	}
+	if c.Origin.HasPrecision {
+		return int32(c.Origin.Precision)
 	}
 	return Modifier(c.Type)
 }

@@ -65,6 +65,15 @@ func (s *session) warnOfDifferences(ctx context.Context, stmt ast.Statement, tex
 	}
 }
 
+// warnOfSourceTypes sends exec.Plan.Warning, which may be zero. A session gets it once for each table.
+func (s *session) warnOfSourceTypes(w fault.Warning) {
+	if w.Message == "" || slices.Contains(s.retypedTables, w.Relation) {
+		return
+	}
+	s.retypedTables = append(s.retypedTables, w.Relation)
+	s.notice(w.Code, w.Message)
+}
+
 // visitSQLNodes visits the relations, sort keys and compound expressions in a statement, and the columns
 // that it declares.
 func visitSQLNodes(stmt ast.Statement, visit func(node any)) {

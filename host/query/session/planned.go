@@ -368,6 +368,7 @@ func (p *planned) read(ctx context.Context, call query.Call) (query.Rows, error)
 		return nil, err
 	}
 	warnings.sent = p.warnOfReads(p.query.Relations(), nil)
+	s.warnOfSourceTypes(p.query.Warning())
 	if pin == nil && p.points == nil {
 		return rows, nil
 	}

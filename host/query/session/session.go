@@ -131,6 +131,8 @@ type session struct {
 	ownerTag     string
 	ownsObjects  bool
 	stagedTables int
+	// retypedTables has the tables of which warnOfSourceTypes has warned.
+	retypedTables []string
 	// epochWarnings has those of the last statement.
 	epochWarnings []epochWarning
 	lateViews     lateViews

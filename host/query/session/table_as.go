@@ -93,6 +93,7 @@ func columnsOfResult(c *ast.CreateTableAs, results []query.Column) (columns []as
 		declared := result.Origin.Table != ""
 		if cast := casts[result.Name]; cast != nil {
 			declared = !sqlapi.IsBareNumeric(cast.Type, cast.TypeNames)
+			result.Origin.Precision, result.Origin.HasPrecision = cast.TimePrecision()
 			if cast.Type.Scalar == types.String && cast.Spelling.HasLength {
 				result.OID, result.Origin.Length = cmp.Or(result.OID, pgtypes.VarcharOID), cast.Spelling.Length
 			}

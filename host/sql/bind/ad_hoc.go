@@ -26,6 +26,8 @@ type AdHoc struct {
 	// Limit, Offset and InOrder are as in sqlapi.AdHocPlan.
 	Limit, Offset *plan.Expr
 	InOrder       bool
+	// Warning is sqlapi.AdHocPlan.Warning.
+	Warning fault.Warning
 }
 
 // AdHoc binds a query that runs once.
@@ -54,6 +56,7 @@ func (b *Binder) AdHoc(q *ast.Query) (bound AdHoc) {
 			s.bindings[i].value = plan.Null(plan.TypeOf(types.String))
 		}
 	}
+	b.traceOrigins(s.node)
 	b.catalogResults(s)
 	for _, selected := range s.bindings {
 		bound.Sensitive = append(bound.Sensitive, selected.value.HasSensitivePart())
@@ -63,7 +66,32 @@ func (b *Binder) AdHoc(q *ast.Query) (bound AdHoc) {
 	bound.NumericText = b.numericsAsText(s)
 	bound.Query = b.result(s, true)
 	b.compareLikeSources(bound.Query, writtenKeys)
+	bound.Warning = b.retypedWarning(bound.Query)
 	return bound
+}
+
+// traceOrigins adds the columns of a plan to b.origins. In PostgreSQL's dialect a column keeps its origin
+// through subqueries, outer joins and grouping.
+func (b *Binder) traceOrigins(root plan.Node) {
+	if !b.Dialect.Postgres || len(b.origins) == 0 {
+		return
+	}
+	for _, node := range plan.Nodes(root) {
+		var definitions []plan.Definition
+		switch node := node.(type) {
+		case *plan.Project:
+			definitions = node.Columns
+		case *plan.Share:
+			definitions = node.Columns
+		case *plan.Aggregate:
+			definitions = node.Keys
+		}
+		for _, d := range definitions {
+			if origin, ok := b.origins[d.Value.Column]; ok && isPlainRead(d.Value) {
+				b.origins[d.Column] = origin
+			}
+		}
+	}
 }
 
 func isValues(n plan.Node) bool {

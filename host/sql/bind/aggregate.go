@@ -108,6 +108,9 @@ func (c *clause) writtenCall(e *ast.SQLExpr) plan.Call {
 	call.Order = c.plainOrder(e.OrderBy)
 	if e.Text == "mode" && len(call.Args) == 0 { // WITHIN GROUP names its argument
 		call.Args = sortValues(call.Order)
+		if c.Dialect.Postgres && len(e.OrderBy) == 1 && e.OrderBy[0].Expr != nil && call.Args[0].Is(types.String) {
+			call.Args[0] = c.expression(e.OrderBy[0].Expr) // a jsonb or char(n) is sorted by another text
+		}
 	}
 	if e.Filter != nil {
 		call.Filter = c.condition(e.Filter)

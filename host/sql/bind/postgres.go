@@ -281,20 +281,12 @@ func (c *clause) postgresSeries(s *scope, args []*plan.Expr) *plan.Expr {
 		c.RejectInPostgres("generate_series of these types", "pass integers, or two timestamps and an interval")
 	}
 
-	// Dates count as timestamptz. Outside UTC, the length of its days and months varies.
-	step := c.PostgresCast(args[2], plan.TypeOf(types.Interval), 0, true)
-	if t.Logical != plan.LocalTime {
+	if t.Logical != plan.LocalTime { // dates count as timestamptz
 		t = plan.Type{Type: types.Of(types.Datetime), Logical: plan.Instant}
-		v, isConstant := scalar.ConstantInterval(step)
-		if c.Dialect.Zone != "" && (!isConstant || v.Months != 0 || v.Days != 0) {
-			if !isConstant || v.Nanoseconds != 0 || v.Months != 0 && v.Days != 0 {
-				c.RejectInPostgres("this step of a series of timestamptz outside UTC", "cast the bounds to timestamp")
-			}
-			local := func(start, stop *plan.Expr) *plan.Expr { return c.series(s, []*plan.Expr{start, stop, step}, true) }
-			return c.PostgresZonedSeries(c.PostgresCast(bounds[0], t, 0, false), c.PostgresCast(bounds[1], t, 0, false), local)
-		}
 	}
-	return c.series(s, []*plan.Expr{c.PostgresCast(bounds[0], t, 0, false), c.PostgresCast(bounds[1], t, 0, false), step}, true)
+	step := c.PostgresCast(args[2], plan.TypeOf(types.Interval), 0, true)
+	item := func(start, stop *plan.Expr) *plan.Expr { return c.series(s, []*plan.Expr{start, stop, step}, true) }
+	return c.PostgresTimeSeries(c.PostgresCast(bounds[0], t, 0, false), c.PostgresCast(bounds[1], t, 0, false), step, item)
 }
 
 // addDependentKeys groups also by the columns that some values read, if GROUP BY has the primary

@@ -3,6 +3,8 @@
 package bind
 
 import (
+	"slices"
+
 	"github.com/nervix-go/nervix/host/expr/pgfunc"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/nspl/ast"
@@ -25,7 +27,22 @@ func (b *Binder) query(q *ast.Query, around enclosing) *scope {
 	around = b.declare(q, around)
 	s := b.selects(q, around)
 	b.limit(s, q, around)
+	b.nameColumns(s, q)
 	return s
+}
+
+// nameColumns applies the list of columns of a view to the result of its query.
+func (b *Binder) nameColumns(s *scope, q *ast.Query) {
+	if len(q.Columns) == 0 {
+		return
+	}
+	if len(q.Columns) > len(s.bindings) {
+		b.FailAt(q.Columns[len(s.bindings)].Span, fault.SQLName, "there are more names than columns", "remove this one")
+	}
+	s.bindings = slices.Clone(s.bindings)
+	for i, name := range q.Columns {
+		s.bindings[i].name, s.bindings[i].span = name.Text, name.Span
+	}
 }
 
 // unlimited binds a query without its LIMIT and OFFSET.

@@ -90,7 +90,7 @@ func tableSources(table *ast.CreateTable) (sources []*descriptor.SourceColumn) {
 			t := cmp.Or(column.Type.Elem, &column.Type)
 			return column.Name.Text == source.Name && column.Computed == nil && t.Scalar == types.String
 		})
-		if at < 0 {
+		if at < 0 || table.Columns[at].SourceTyped && slices.Contains(typedComparisons, source.Comparison) {
 			continue
 		}
 		if sources == nil {

@@ -38,6 +38,8 @@ type storedObjects struct {
 	typeNames map[*plan.Column][]string
 	// origins has the scanned columns that a table declares.
 	origins map[*plan.Column]sqlapi.Origin
+	// retyped has the scanned columns of which retypedWarning warns.
+	retyped []retypedColumn
 	// sourceColumns and sourceParameters belong to sourceTracer. sourcesByView caches viewSources.
 	sourceParameters map[int64]*descriptor.SourceColumn
 	sourceColumns    map[*plan.Column]*descriptor.SourceColumn
@@ -173,6 +175,9 @@ func (b *Binder) scanRelay(relay *storedRelay) *scope {
 			if b.Dialect.Postgres && f.Type.Scalar == types.String {
 				origin.Length = relay.Table.Columns[i].TextLength()
 			}
+			if b.Dialect.Postgres {
+				origin.Precision, origin.HasPrecision = relay.Table.Columns[i].Cast("", nil).TimePrecision()
+			}
 			b.origins[column] = origin
 		}
 		scan.Columns = append(scan.Columns, column)
@@ -180,6 +185,7 @@ func (b *Binder) scanRelay(relay *storedRelay) *scope {
 		s.bindings[i].notInStar = relay.Table.AddedByMirror(i)
 	}
 	b.traceScan(scan)
+	b.noteRetyped(scan)
 	if relay.Table != nil && len(relay.Key) > 0 {
 		for i := range s.bindings {
 			s.bindings[i].keyedScan = scan

@@ -106,6 +106,9 @@ func (t *tableBinder) decodedFields() []plan.Field {
 		if def.Source.Form == ast.ClientRows || def.Decode.Format == ast.InlineProtobuf {
 			decoded.Type = decoded.Replace(types.Date, types.Datetime)
 		}
+		if isSourceNumeric(column) {
+			decoded.Type = types.Of(types.String)
+		}
 		// Other formats have a JSON column as text.
 		if column.JSON && def.Decode.Format == ast.InlineJSON && !def.Captured() {
 			decoded.Logical = plan.JSON
@@ -224,8 +227,12 @@ func (t *tableBinder) duckDBColumn(column ast.TableColumn, value *plan.Expr) *pl
 
 // postgresColumn is duckDBColumn for PostgreSQL's dialect.
 func (t *tableBinder) postgresColumn(column ast.TableColumn, value *plan.Expr) *plan.Expr {
-	if t.table.Definition.Writable { // writes have converted the value
+	// Writes have converted the value, and a source's text is valid for the type that it reports.
+	if t.table.Definition.Writable || column.SourceTyped && column.Type.Leaf() == types.String {
 		return value.TypedAs(t.postgresColumnType(column))
+	}
+	if isSourceNumeric(column) {
+		return t.PostgresCast(value, t.postgresColumnType(column), 0, false)
 	}
 	if sqlapi.IsBareNumericKey(t.table.Definition, column) {
 		to := t.postgresColumnType(column)
@@ -260,10 +267,12 @@ func (b *Binder) withPostgresTypes(def *ast.CreateTable) *ast.CreateTable {
 			continue
 		}
 		t := b.postgresColumnType(column)
-		if t.Logical == plan.PaddedNumeric && !def.Writable && column.Computed == nil { // a codec would round
+		// A source can send more digits than a column declares, unless the type is the source's own.
+		isUnchecked := !def.Writable && !column.SourceTyped
+		if t.Logical == plan.PaddedNumeric && isUnchecked && column.Computed == nil { // a codec would round
 			b.RejectInPostgres("numeric without digits in a table with a source", "declare them, as in numeric(18,6)")
 		}
-		if t.Has(types.Datetime, types.Time) && column.Spelling.HasLength && column.Spelling.Length < 6 && !def.Writable {
+		if t.Has(types.Datetime, types.Time) && column.Spelling.HasLength && column.Spelling.Length < 6 && isUnchecked {
 			b.RejectInPostgres("this precision in a table with a source", "remove it; times have microseconds")
 		}
 		table.Columns[i].Type = t.Type

@@ -40,6 +40,9 @@ func (b *Binder) View(v *ast.CreateView, compile func(*ast.CreateView) *sqlapi.P
 	}
 	q := b.result(s, b.env.Sorted)
 	b.compareLikeSources(q, len(q.Order))
+	if w := b.retypedWarning(q); w.Message != "" {
+		b.Warn(w.Code, w.Message, "")
+	}
 	q.Final = v.Query.Final
 	if len(v.Key) > 0 {
 		q.Key = b.primaryKey(v.Key, s.bindings)
@@ -56,12 +59,21 @@ func (b *Binder) checkUnlimitedOrder(q *ast.Query) {
 		defer b.At(key.Span)()
 	}
 	const hint = "add LIMIT n for the first rows, or sort when you read the result"
-	if b.env.Endless != nil && slices.ContainsFunc(b.reads, func(ref ident.Ref) bool { return b.env.Endless(ref.Name) }) {
+	if b.env.Endless != nil && slices.ContainsFunc(b.reads, b.preventsSorting) {
 		b.Fail(fault.SQLUnsupported, "ORDER BY without LIMIT is not supported over a source that does not end", hint)
 	}
 	if !b.env.Sorted {
 		b.Warn(fault.SQLUnsupported, "ORDER BY without LIMIT has no effect on a stream of rows", hint)
 	}
+}
+
+// preventsSorting reports whether the rows that come from an input can never be sorted. A view over
+// changing rows stores its own, so its readers can sort them at any time. A bare query must wait for the last one.
+func (b *Binder) preventsSorting(input ident.Ref) bool {
+	def := b.find(input.Kind, string(input.Name))
+	view, _ := def.(*ast.CreateView)
+	changes := ast.AsKeyedTable(def) != nil || view != nil && view.Compiled != nil && view.Compiled.Updating
+	return b.env.Endless(input.Name) && (b.env.Bare || !changes)
 }
 
 // primaryKey returns the indexes of the columns that a PRIMARY KEY names.

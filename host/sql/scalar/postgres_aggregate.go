@@ -47,6 +47,7 @@ func init() {
 		"stddev_samp":      {1, numbers, aggregation.pgVariance},
 		"percentile_cont":  {1, numbers, aggregation.pgPercentile},
 		"percentile_disc":  {1, numbers, aggregation.pgPercentile},
+		"mode":             {1, ordered + " bool uuid bytea", aggregation.pgMode},
 		"string_agg":       {2, "text", aggregation.pgStrings},
 		"array_agg":        {1, "", aggregation.pgElements},
 		"json_agg":         {1, "", aggregation.pgJSONArray},
@@ -273,6 +274,14 @@ func (a aggregation) pgPercentile() *plan.Expr {
 	key.Value = a.pgCoerce(key.Value, "float8")
 	a.written.Order = []plan.SortKey{key}
 	return a.pgFiniteOnly(key.Value, a.compute(a.written.Function, fraction))
+}
+
+// pgMode returns the most frequent value. Among several, it is the first in the order of WITHIN GROUP.
+func (a aggregation) pgMode() *plan.Expr {
+	if len(a.written.Order) != 1 || a.written.Distinct {
+		a.RejectInPostgres("this form of mode", "write mode() WITHIN GROUP (ORDER BY value)")
+	}
+	return a.compute("mode", a.written.Args...)
 }
 
 func (a aggregation) pgStrings() *plan.Expr {

@@ -39,6 +39,7 @@ func init() {
 		{"&&(any, any) bool", onArrays(groupable(sameAs("list_has_any")))},
 		{"generate_series(T, T) T[] for int4 int8", sameAs("generate_series")},
 		{"generate_series(T, T, T) T[] for int4 int8", computedOnce(pgSeries)},
+		{"generate_series(T, T, interval) T[] for timestamp timestamptz", pgTimeSeries},
 	})
 }
 

@@ -295,13 +295,33 @@ func (b *Builder) pgRoundTime(x *plan.Expr, places int) *plan.Expr {
 	})
 }
 
-// PostgresZonedSeries builds a series of timestamptz whose step has only days and months, from one of
-// local times. After a skipped or repeated time, PostgreSQL's would differ, so such a row fails.
-func (b *Builder) PostgresZonedSeries(start, stop *plan.Expr, series func(start, stop *plan.Expr) *plan.Expr) *plan.Expr {
+// pgTimeSeries returns a series of times as an array.
+func pgTimeSeries(b *Builder, args []*plan.Expr) *plan.Expr {
+	step := args[2]
+	isZero := b.Operator("=", step, b.pgInput(plan.String("0"), pgTypes["interval"]))
+	return b.PostgresTimeSeries(args[0], args[1], step, func(start, stop *plan.Expr) *plan.Expr {
+		return b.pgFailIf(isZero, "the step cannot be 0", b.Function("generate_series", start, stop, step))
+	})
+}
+
+// PostgresTimeSeries builds a series between two timestamps or two timestamptz. series returns the items, or
+// the current item, of one that knows no zones.
+//
+// Outside UTC the length of days and months varies, so such steps are added to local times. After a skipped or
+// repeated time, PostgreSQL's series would differ, so such a row fails.
+func (b *Builder) PostgresTimeSeries(start, stop, step *plan.Expr, series func(start, stop *plan.Expr) *plan.Expr) *plan.Expr {
+	v, isConstant := ConstantInterval(step)
+	if pgTypeOf(start.Type) == "timestamp" || b.Dialect.Zone == "" || isConstant && v.Months == 0 && v.Days == 0 {
+		return series(start, stop)
+	}
+	if !isConstant || v.Nanoseconds != 0 || v.Months != 0 && v.Days != 0 {
+		b.RejectInPostgres("this step of a series of timestamptz outside UTC", "cast the bounds to timestamp")
+	}
 	const message = "the series meets a time that the zone skips or repeats; cast its bounds to timestamp"
 	local := func(bound *plan.Expr) *plan.Expr {
 		return b.pgFailIf(b.Operator("!=", b.pgInstant(b.pgLocal(bound)), bound), message, b.pgLocal(bound))
 	}
-	item := series(local(start), local(stop))
-	return b.pgFailIf(b.Operator("!=", b.pgLocal(b.pgInstant(item)), item), message, b.pgInstant(item))
+	return b.pgEach(series(local(start), local(stop)), func(item *plan.Expr) *plan.Expr {
+		return b.pgFailIf(b.Operator("!=", b.pgLocal(b.pgInstant(item)), item), message, b.pgInstant(item))
+	})
 }

@@ -154,6 +154,8 @@ type AdHocPlan struct {
 	Stages []*Stage
 	// Definitions has the operators of the stages, with their relays and schemas.
 	Definitions []ast.Definition
+	// Warning is zero unless the query uses a column whose type is not that of its source.
+	Warning fault.Warning
 }
 
 // An Explainer returns the plan of a query as a tree. measure may be nil. Otherwise it returns the
@@ -181,6 +183,9 @@ type Origin struct {
 	Position int
 	// Length is ast.TableColumn.TextLength in PostgreSQL's dialect, and otherwise 0.
 	Length int
+	// Precision is the n of timestamp(n) or time(n) in that dialect, if HasPrecision is set.
+	Precision    int
+	HasPrecision bool
 }
 
 // ResultField names the field for the selected column with an index.

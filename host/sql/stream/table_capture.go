@@ -71,10 +71,13 @@ func capturedTable(t *plan.Table) descriptor.CapturedTable {
 		}
 		isKey := slices.Contains(t.Key, i)
 		mirrored := def.MirroredColumn(i)
+		decoded, sent := t.Decoded[len(captured.Columns)], column.Type
+		if column.SourceTyped {
+			sent = decoded.Type.Type
+		}
 		captured.Columns = append(captured.Columns, descriptor.CapturedColumn{
 			Name: cmp.Or(mirrored.CopyOf, column.Name.Text), Field: string(t.Fields[i].Name),
-			Member: string(t.Decoded[len(captured.Columns)].Name),
-			Form:   valueForm(column.Type), List: column.Type.IsList(), Scale: scaleOf(column.Type),
+			Member: string(decoded.Name), Form: valueForm(sent), List: sent.IsList(), Scale: scaleOf(sent),
 			Key: isKey, Required: !t.Fields[i].Type.Optional, DateKey: isKey && column.Date,
 			AllYears: t.Fields[i].Type.Scalar == types.Date, SourceType: mirrored.SourceType,
 		})

@@ -99,6 +99,8 @@ func listForms(t *testing.T, reference *pgclient.Conn, typeNames []string) (form
 			f.template = strings.Repeat("§ ", more) + f.name + " §"
 		case strings.HasPrefix(f.name, "percentile"):
 			f.template, f.parameters = f.name+"(0.5) WITHIN GROUP (ORDER BY §)", f.parameters[1:]
+		case f.name == "mode":
+			f.template = "mode() WITHIN GROUP (ORDER BY §)"
 		case f.name == "like":
 			f.template = "§ LIKE §"
 		case f.name == "extract":
@@ -134,10 +136,13 @@ func listForms(t *testing.T, reference *pgclient.Conn, typeNames []string) (form
 	return append(forms, form{name: "similar", template: "§ SIMILAR TO §", parameters: []string{"text", "text"}})
 }
 
-// A generator makes queries of the table awkward, whose one row has a column for each value.
+// A generator makes queries of a table whose one row has a column for each value.
 type generator struct {
 	*rand.Rand
 	typeNames []string
+	table     string
+	// hasLiterals means that half of the typed operands are literals, and not columns.
+	hasLiterals bool
 	// literals and columns have the expressions for the values of each type.
 	literals, columns map[string][]string
 }
@@ -147,9 +152,11 @@ func spelling(name string) string { return strings.Replace(name, "bpchar", "char
 
 func quote(text string) string { return "'" + strings.ReplaceAll(text, "'", "''") + "'" }
 
-func newGenerator(p pair) *generator {
+// newGenerator also returns the statements that create and fill its table, which is called awkward.
+func newGenerator() (_ *generator, setup string) {
 	g := &generator{
 		typeNames: slices.Sorted(maps.Keys(awkwardValues)), literals: map[string][]string{}, columns: map[string][]string{},
+		table: "awkward", hasLiterals: true,
 	}
 	var declarations, row []string
 	for _, name := range g.typeNames {
@@ -166,9 +173,8 @@ func newGenerator(p pair) *generator {
 			row = append(row, literal)
 		}
 	}
-	p.run("CREATE TABLE awkward (" + strings.Join(declarations, ", ") + ")")
-	p.run("INSERT INTO awkward VALUES (" + strings.Join(row, ", ") + ")")
-	return g
+	return g, "CREATE TABLE awkward (" + strings.Join(declarations, ", ") + "); " +
+		"INSERT INTO awkward VALUES (" + strings.Join(row, ", ") + ")"
 }
 
 func (g *generator) pick(choices ...string) string { return choices[g.IntN(len(choices))] }
@@ -211,8 +217,8 @@ func (g *generator) query(f form) string {
 			operand = g.pick("0", "3", "-1", "7")
 		case i == 1 && g.IntN(5) == 0:
 			operand = g.pick(g.literals[name]...)
-		case g.IntN(2) == 0:
-			operand, from = g.pick(g.columns[name]...), " FROM awkward"
+		case g.IntN(2) == 0, !g.hasLiterals:
+			operand, from = g.pick(g.columns[name]...), " FROM "+g.table
 		}
 		pieces[i] += operand
 	}
@@ -260,7 +266,13 @@ func sameRounded(f form, got, want answer) bool {
 
 func TestExpressionsAreEqualOrRejected(t *testing.T) {
 	p := newPair(t)
-	g := newGenerator(p)
+	g, setup := newGenerator()
+	p.run(setup)
+	g.compare(t, p)
+}
+
+// compare asks both servers for each form of expression, with seeded operands.
+func (g *generator) compare(t *testing.T, p pair) {
 	forms := listForms(t, p.theirs, g.typeNames)
 	var total, valid, equal int
 	for seed := range soak.Seeds(2, 24) {

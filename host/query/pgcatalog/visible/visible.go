@@ -14,6 +14,7 @@ import (
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/model/astutil"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/nspl/print"
 	"github.com/nervix-go/nervix/host/query/pgcatalog"
 	"github.com/nervix-go/nervix/host/query/pgtypes"
 	"github.com/nervix-go/nervix/host/registry"
@@ -97,7 +98,7 @@ func table(graph *model.Graph, def *ast.CreateTable, postgres bool) pgcatalog.Re
 		case sqlapi.IsBareNumeric(declared.Type, declared.TypeNames):
 			column.Modifier = -1
 		case declared.Spelling.HasLength && (declared.Type.Scalar == types.Datetime || declared.Type.Scalar == types.Time):
-			column.Modifier = int32(declared.Spelling.Length)
+			column.Modifier, column.WholeSeconds = int32(declared.Spelling.Length), declared.Spelling.Length == 0
 		case declared.TextLength() != 0:
 			column.OID = cmp.Or(column.OID, pgtypes.WithElement(declared.Type, pgtypes.VarcharOID))
 			if length := declared.TextLength(); length > 0 {
@@ -136,7 +137,7 @@ func view(graph *model.Graph, def *ast.CreateView, postgres bool) pgcatalog.Rela
 		r.Columns[i].NotNull = false // as in PostgreSQL, a view has no constraints
 	}
 	if def.Query != nil {
-		r.Query = def.Query.Text.Value
+		r.Query = print.ViewQuery(def)
 	}
 	for _, name := range model.NamedInputs(graph.Catalog(), def) {
 		if input := graph.Catalog().Relation(name); input != nil {

@@ -72,3 +72,10 @@ SELECT id FROM t JOIN copied ON k = id ORDER BY 1 FOR SHARE
 COMMIT; SELECT * FROM t ORDER BY id FOR UPDATE
 !SELECT * FROM (SELECT * FROM t FOR UPDATE) q
 !SELECT * FROM t FOR UPDATE SKIP LOCKED
+
+-- CREATE TABLE AS keeps the digits of a column that is grouped or joined.
+CREATE TABLE tariffs (item int, price numeric(8,2), since timestamp(0), code varchar(2)); INSERT INTO tariffs VALUES (1, 10.00, '2026-01-01', 'a')
+CREATE TABLE grouped AS SELECT item, price, since, since::time(1) AS hour FROM tariffs GROUP BY item, price, since
+UPDATE grouped SET price = price * 1.0375, since = '2026-01-31 23:59:59.7', hour = '10:00:00.26'; SELECT * FROM grouped
+CREATE TABLE joined_tariffs AS SELECT DISTINCT t.price, t.code, g.since FROM grouped g LEFT JOIN (SELECT * FROM tariffs) t USING (item)
+SELECT format_type(atttypid, atttypmod) FROM pg_attribute WHERE attrelid = 'joined_tariffs'::regclass AND attnum > 0 ORDER BY attnum

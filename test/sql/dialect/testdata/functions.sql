@@ -32,3 +32,20 @@ SELECT round(2.675::float8::numeric(1000, 15), 2), '1e23'::float8, right('abc', 
 !SELECT 0.000001 / 30000000000
 SELECT jsonb_pretty('{"a": [1, {}], "b": null}'), jsonb_insert('[0, 1]', '{0}', '9', true), json_object('{a, 1}'), ('[1]'::jsonb ->> 0)::int
 SELECT array_dims(a), array_positions(a, 1), trim_array(a, 1), generate_subscripts(a, 1) FROM (VALUES (ARRAY[1, 2, 1])) v(a)
+
+-- mode takes the first of the most frequent values.
+SELECT mode() WITHIN GROUP (ORDER BY x), mode() WITHIN GROUP (ORDER BY x DESC) FROM (VALUES (2), (1), (3), (2), (1), (NULL), (NULL), (NULL)) v(x)
+SELECT mode() WITHIN GROUP (ORDER BY x) FILTER (WHERE x > 'a') FROM (VALUES ('a'), ('a'), ('c'), ('b')) v(x)
+SELECT mode() WITHIN GROUP (ORDER BY 1.5) WHERE false
+CREATE TABLE votes (id int PRIMARY KEY, day date); CREATE VIEW favorite AS SELECT mode() WITHIN GROUP (ORDER BY day) FROM votes
+INSERT INTO votes VALUES (1, '2026-01-03'), (2, '2026-01-03'), (3, '2026-01-02'); SELECT * FROM favorite
+DELETE FROM votes WHERE id = 1; SELECT * FROM favorite
+!SELECT mode() WITHIN GROUP (ORDER BY x) FROM (VALUES ('1'::jsonb)) v(x)
+
+-- Series of times in the select list.
+SELECT generate_series(timestamp '2026-01-31', '2026-04-01', '1 month'), generate_series(1, 2)
+SELECT generate_series(date '2026-01-03', date '2026-01-01', interval '-1 day')
+SELECT id, generate_series(day, day + 1, '12 hours')::time FROM votes ORDER BY 1, 2
+SET TIME ZONE 'Europe/Berlin'; SELECT generate_series(timestamptz '2026-03-28', '2026-03-31', '1 day')
+SELECT generate_series(timestamptz '2026-03-29', '2026-03-29 05:00', '2 hours'); SET TIME ZONE 'UTC'
+!SELECT generate_series(timestamp '2026-01-01', '2026-01-02', '0')

@@ -106,3 +106,15 @@ CREATE VIEW once AS SELECT count(*) FROM (SELECT DISTINCT * FROM plain) p
 BEGIN; CREATE VIEW fresh AS TABLE plain; ALTER TABLE plain ADD COLUMN c serial; SELECT * FROM fresh, once
 CREATE VIEW later AS TABLE plain; ALTER TABLE plain RENAME TO simple; ALTER TABLE simple ADD d int DEFAULT 4; ALTER TABLE simple RENAME TO last
 COMMIT; SELECT * FROM short, once, fresh, later ORDER BY c
+
+-- A list of columns renames the first results, but not for the query's own ORDER BY.
+CREATE VIEW listed (status, "Id") AS SELECT id, status, customer FROM orders ORDER BY status; SELECT * FROM listed
+CREATE VIEW twice (a, b) AS SELECT id, id FROM orders UNION SELECT 0, 1; SELECT * FROM twice ORDER BY a
+BEGIN; CREATE VIEW above (n) AS SELECT count("Id") FROM listed; INSERT INTO orders VALUES (9, 1, 'new'); SELECT n FROM above
+COMMIT; ALTER TABLE orders RENAME TO sales; SELECT n FROM above
+CREATE OR REPLACE VIEW twice (a, b, c) AS SELECT id, id, 2 FROM sales UNION SELECT 0, 1, 3; SELECT * FROM twice ORDER BY a
+CREATE VIEW aged (n, is_past) AS SELECT id, now() > '2020-01-01' FROM sales; SELECT * FROM aged ORDER BY n
+CREATE VIEW steps (step) AS WITH RECURSIVE r (i) AS (SELECT min(id) FROM sales UNION ALL SELECT i + 1 FROM r WHERE i < 4) SELECT i FROM r
+SELECT * FROM steps WHERE step > 2 ORDER BY step
+!CREATE VIEW wide (a, b) AS SELECT 1
+!CREATE VIEW repeated (a, a) AS SELECT 1, 2

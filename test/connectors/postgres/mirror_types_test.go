@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package postgres
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/nervix-go/nervix/test/kit/nodes"
+)
+
+func TestMirrorIncludingTypes(t *testing.T) {
+	t.Parallel()
+	m := newMirrored(t, `CREATE TABLE typed (id int PRIMARY KEY, small smallint, cost numeric, wait interval, at time,
+  created timestamp, doc jsonb, code char(3), note varchar(5), sizes int[], costs numeric[]);
+INSERT INTO typed VALUES (1, 2, 1.50, '1 mon -2 days', '10:00', '2026-03-01 23:30', '{"a": 1.0}', 'a', 'x', '{1}', '{1.0}');
+CREATE TABLE by_number (id numeric PRIMARY KEY); INSERT INTO by_number VALUES ('NaN'), (1e50)`)
+	s := m.Serve().DialDomain("d")
+	program := func(mirror string) string {
+		return strings.Replace(m.program(mirror+"START;"), "CREATE DOMAIN d;", "CREATE DOMAIN d DIALECT postgres;", 1)
+	}
+	awaitCopies := func() {
+		t.Helper()
+		m.awaitCopy("typed", "TABLE typed")
+		m.awaitCopy("by_number", "TABLE by_number")
+	}
+
+	// An existing mirror gains the clause, and keeps its copy.
+	m.Apply(program(createMirror))
+	awaitCopies()
+	const copyID = "SELECT 'typed'::regclass::oid"
+	before := m.target.query(copyID)
+	m.Apply(program(strings.Replace(createMirror, "FROM", "INCLUDING TYPES FROM", 1)))
+	m.AwaitResponse("d", "SELECT (doc -> 'a')::int + cost * small + extract(day FROM wait) + 40 FROM shop_typed", "42")
+	nodes.Equal(t, m.target.query(copyID), before)
+
+	m.target.query("UPDATE typed SET cost = 7")
+	nodes.Contains(t, m.Exec("d", "VERIFY MIRROR shop REPAIR"), "typed")
+	awaitCopies()
+	nodes.Eventually(t, "no table is marked", func() bool { return len(markedTables(s)) == 0 })
+
+	// Values that the columns cannot hold mark the table, and reach the target.
+	m.source.query("INSERT INTO typed (id, cost) VALUES (2, 1 / 3.0)")
+	awaitCopies()
+	nodes.Eventually(t, "the table is marked", func() bool { return slices.Contains(markedTables(s), "typed") })
+	m.source.query(`INSERT INTO typed (id, cost, wait, at, created) VALUES (3, 'NaN', '9000000 hours', '24:00', 'infinity'),
+  (4, 1e30, NULL, NULL, '0044-03-15 BC')`)
+	awaitCopies()
+
+	// A longer text keeps the views. Another type waits for the user.
+	s.Do("CREATE VIEW total AS SELECT sum(small) AS n FROM shop_typed")
+	m.source.query("ALTER TABLE typed ALTER note TYPE varchar(20); UPDATE typed SET note = 'more than five', small = 11")
+	awaitCopies()
+	m.AwaitResponse("d", "SELECT n FROM total", "44")
+	m.source.query("ALTER TABLE typed ALTER small TYPE int, ALTER doc TYPE json; UPDATE typed SET small = 100000")
+	awaitListed(t, s, "pending", "typed", "from smallint to integer")
+	s.Do("ALTER MIRROR shop REFRESH")
+	awaitCopies()
+	m.AwaitResponse("d", "SELECT n FROM total", "400000")
+}
