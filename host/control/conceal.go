@@ -53,6 +53,9 @@ func restateRuntimeErrors(definitions catalog.Catalog, list fault.Diagnostics) {
 		if d.Stage == fault.StageApply || d.Stage == fault.StageActivate || d.Stage == fault.StagePlan {
 			list[i].Message = model.InUserTerms(definitions, d.Message)
 		}
+		if d.Code == fault.LockTimeout || d.Code == fault.DomainBusy {
+			list[i].Message = ast.WithoutStagingNamespaces(list[i].Message)
+		}
 	}
 }
 

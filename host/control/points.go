@@ -220,8 +220,18 @@ func (ld *Leader) pointBeforeStart(d *registry.Domain, user ident.Name, s *ast.S
 // The step's operators must be paused, so that they acknowledge no write between the point and the commit.
 func (ld *Leader) pointBeforeChange(d *registry.Domain, s planner.Step) []registry.Notice {
 	relations, dropped := endingRelations(s.Change.Losses), droppedObjects(s)
-	if len(relations)+len(dropped) == 0 {
+	narrowed := tablesLosingColumns(s)
+	if len(relations)+len(dropped)+len(narrowed) == 0 {
 		return nil
+	}
+	summary := changeSummary(s.Statements, relations)
+	if len(relations) == 0 && len(narrowed) > 0 {
+		summary = "a change of " + object(ident.KindTable, narrowed[0])
+	}
+	for _, table := range narrowed {
+		if !slices.Contains(relations, table) {
+			relations = append(relations, table)
+		}
 	}
 
 	// A view that is dropped and created again, as by nervix apply, may lose nothing. Restoring it still needs its state.
@@ -233,9 +243,25 @@ func (ld *Leader) pointBeforeChange(d *registry.Domain, s planner.Step) []regist
 	}
 	return ld.takePoint(restorepoint.Request{
 		Domain: d.Name, Kind: registry.PointBeforeLoss, User: s.Before.User,
-		Reason:    "before " + changeSummary(s.Statements, relations),
+		Reason:    "before " + summary,
 		Relations: relations, Dropped: dropped,
 	})
+}
+
+// tablesLosingColumns returns the former names of the writable tables from which a step drops a column.
+func tablesLosingColumns(s planner.Step) (tables []ident.Name) {
+	for _, put := range s.Change.Puts {
+		before, after := ast.AsWritableTable(s.Former(put.Ref)), ast.AsWritableTable(put.Definition)
+		if before == nil || !after.HasHistory() || ast.BelongsToSession(string(before.DefName())) {
+			continue
+		}
+		kept := after.History().Numbers()
+		isDropped := func(number int) bool { return !slices.Contains(kept, number) }
+		if slices.ContainsFunc(before.History().Numbers(), isDropped) {
+			tables = append(tables, before.DefName())
+		}
+	}
+	return tables
 }
 
 // endingRelations returns the tables and views in a list, or nothing if none of them has a loss.

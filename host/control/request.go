@@ -46,6 +46,8 @@ type Request struct {
 	// Session is the tag of the session whose temporary objects the request may name, if any. The node that
 	// has the session checks that.
 	Session string `json:"-"`
+	// RowsChecked admits ast.AlterColumns. Only a session sets it, for the statements that it has generated.
+	RowsChecked bool `json:"-"`
 	// Draft, if set, makes a report show the uncommitted definitions of a session on this node.
 	Draft *Draft `json:"-"`
 }

@@ -11,9 +11,13 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/parse"
 )
 
-// checkSessionObjects rejects the statements that name a temporary object of another session.
+// checkSessionObjects rejects the statements that name a temporary object of another session, or that only a
+// session may generate.
 func (req Request) checkSessionObjects(list []parse.Parsed) fault.Diagnostics {
 	for _, p := range list {
+		if ast.Redefines(p.Stmt) && !req.RowsChecked {
+			return RejectRedefinition()
+		}
 		for _, name := range subjectNames(p.Stmt) {
 			bare := ast.NameIn(req.Domain, name.Name)
 			owner := ast.SessionOf(bare)
@@ -23,6 +27,13 @@ func (req Request) checkSessionObjects(list []parse.Parsed) fault.Diagnostics {
 		}
 	}
 	return nil
+}
+
+// RejectRedefinition returns the error for an ast.AlterColumns that a client has written.
+func RejectRedefinition() fault.Diagnostics {
+	d := diagnostic(fault.StageCheck, fault.SQLUnsupported, "ALTER COLUMNS is internal, because it does not check the rows")
+	d.Hint = "use ADD, DROP, RENAME or ALTER COLUMN in a database with DIALECT postgres, on the PostgreSQL port"
+	return fault.Diagnostics{d}
 }
 
 // subjectNames returns the objects that a statement defines, changes or describes.

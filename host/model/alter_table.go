@@ -16,12 +16,15 @@ import (
 	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
-// alterColumns applies ADD COLUMN or REFRESH, and reports whether the operation is one of them.
+// alterColumns applies ADD COLUMN, ALTER COLUMNS or REFRESH, and reports whether the operation is one of them.
 func (c *candidate) alterColumns(a *alteration) bool {
 	table, ok := a.def.(*ast.CreateTable)
 	switch {
 	case ok && a.op.Verb == ast.AddColumn:
 		a.addColumn(table, a.op.Value.(ast.AddedColumn))
+		c.recordAddedColumn(a)
+	case ok && a.op.Verb == ast.AlterColumns:
+		c.redefineColumns(a, table, a.op.Value.(ast.Redefinition))
 	case ok && a.op.Verb == ast.RefreshColumns:
 		c.refreshColumns(a, table)
 	default:
@@ -64,7 +67,8 @@ func (a *alteration) redeclare(table *ast.CreateTable, source *descriptor.Source
 	if len(errs) == 0 {
 		declared := astutil.CloneWithoutSpans(tree.(ast.Definition)).(*ast.CreateTable)
 		table.Columns, table.Key, table.Text = declared.Columns, declared.Key, declared.Text
-		table.ForeignKeys = declared.ForeignKeys
+		table.ForeignKeys, table.KeyName = declared.ForeignKeys, declared.KeyName
+		table.Checks, table.Uniques = declared.Checks, declared.Uniques
 		if source != nil {
 			table, errs = infer.WithInferred(table, source)
 		}

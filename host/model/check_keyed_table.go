@@ -43,12 +43,23 @@ func (n *node) keyedTable(def *ast.CreateResultTable, plan *ResultTable) {
 	if !n.resultRoutes(&plan.Relational, slices.Clone(fields)) {
 		return
 	}
-	n.setState(&plan.Node, stateLayout{meaning: "changes", rows: []*types.Schema{values}}) // a new key resets the table
+	definitions := n.b.c.now
+	table := keyedOwner(definitions, def)
+	layouts, ok := newRowLayouts(table, values.Fields())
+	if !ok {
+		n.r.at(fault.StageCheck, fault.ControlCorrupt, n.r.name(), "the stored history of its columns does not fit them", "")
+		return
+	}
+	plan.Layouts = layouts
+	// The layout omits the key, because a new one resets the table.
+	n.setState(&plan.Node, stateLayout{meaning: "changes", rows: []*types.Schema{values}, history: layouts})
 	if !n.add(plan) {
 		return
 	}
-	definitions := n.b.c.now
-	if table := keyedOwner(definitions, def); table != nil {
+	if layouts != nil {
+		plan.Fingerprint = plan.Fingerprint.with(layouts.Current)
+	}
+	if table != nil {
 		plan.Changes.Partitioned = readsRecords(table)
 		plan.Changes.Captured = table.Captured()
 		plan.Changes.Debezium = table.Decode.Format == ast.InlineDebezium

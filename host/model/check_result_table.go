@@ -18,6 +18,8 @@ type ResultTable struct {
 	Rows RowSchema
 	// Key has indexes into Rows.Values. It lists all fields if Multiset is set.
 	Key []int
+	// Layouts is nil unless the table is writable, and may have rows with other columns than Rows.
+	Layouts *RowLayouts
 	// Multiset means that equal rows are counted: under NUMBER COPIES, or for append-only input without KEY.
 	Multiset bool
 	// SignedZeros means that a multiset counts the rows with the float -0 apart from those with 0.

@@ -4,6 +4,7 @@ package model
 
 import (
 	"crypto/sha256"
+	"strconv"
 	"strings"
 
 	"github.com/nervix-go/nervix/host/expr"
@@ -87,6 +88,9 @@ func (n *node) setState(plan *Node, layout stateLayout) {
 		if schema != nil {
 			text += "\nrows " + schema.StoredFingerprint().String()
 		}
+	}
+	if current := layout.history.current(); current > 0 { // a dropped column and a new one can have the same field
+		text += "\nlayout " + strconv.Itoa(current)
 	}
 	plan.layout, plan.State = layout, sha256.Sum256([]byte(text+storedBranch(n.branch)))
 }

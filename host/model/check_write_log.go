@@ -22,6 +22,8 @@ type LoggedTable struct {
 	ID string
 	// Columns changes when the table gains a column.
 	Columns int
+	// Revision is that of the table's ast.ColumnHistory. A change of it fails the open transactions on the table.
+	Revision int `json:",omitempty"`
 	// HiddenKey means that the last column is ast.RowIDField.
 	HiddenKey bool `json:",omitempty"`
 	// ClaimsAll is the result of catalog.ClaimsAll. A change of it fails the open transactions on the table.
@@ -32,7 +34,7 @@ type LoggedTable struct {
 func LoggedTableOf(t *ast.CreateTable) LoggedTable {
 	return LoggedTable{
 		ID: string(t.StoredAs()) + "#" + writeTag(t), Columns: len(t.Columns), HiddenKey: t.HasHiddenKey(),
-		ClaimsAll: catalog.ClaimsAll(t),
+		ClaimsAll: catalog.ClaimsAll(t), Revision: t.Revision(),
 	}
 }
 
@@ -108,7 +110,7 @@ func (b *builder) withImpliedRoutes(stored *ast.CreateExpander, relays []ident.N
 	return &def
 }
 
-// withLogged extends a fingerprint to the tables of a write log. It omits ClaimsAll; see SamePlan.
+// withLogged extends a fingerprint to the tables of a write log. It omits ClaimsAll and Revision; see SamePlan.
 func withLogged(f Fingerprint, tables []LoggedTable) Fingerprint {
 	// Release 0.6 hashes the same text, such as "[{a#1 2 false} {b#2 3 true}]".
 	text := append(f[:], '[')

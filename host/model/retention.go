@@ -165,7 +165,7 @@ func recordExpiry(old ast.Definition, view *ast.CreateView, out *generations.Out
 func retentionLosses(c *candidate, puts []Put) (list losses.List) {
 	for _, put := range puts {
 		old := c.base.Find(put.Ref)
-		if old == nil || !ShortensRetention(old.Head().Retention, put.Definition.Head().Retention) {
+		if old == nil || !ShortensRetention(formerRetention(old, put.Definition), put.Definition.Head().Retention) {
 			continue
 		}
 		item := losses.Item{

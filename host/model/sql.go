@@ -41,6 +41,8 @@ type sqlState struct {
 	// sourceResets has the reason for each table that a refresh resets.
 	sourceResets map[ident.Ref]string
 	pins         columnPins
+	// startsHistories is set by the option StartHistories.
+	startsHistories bool
 }
 
 func newSQLState() sqlState {

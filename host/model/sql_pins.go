@@ -86,7 +86,9 @@ func (p *columnPins) noteStatement(c *candidate, i int, compiled bool) {
 			delete(p.resolvedIn, c.withStorageName(s).Head().StoredAs())
 		}
 	case *ast.Alter:
-		changesColumns := func(op ast.AlterOp) bool { return op.Verb == ast.AddColumn || op.Verb == ast.RefreshColumns }
+		changesColumns := func(op ast.AlterOp) bool {
+			return op.Verb == ast.AddColumn || op.Verb == ast.AlterColumns || op.Verb == ast.RefreshColumns
+		}
 		if s.Kind == ident.KindTable && slices.ContainsFunc(s.Ops, changesColumns) {
 			p.noteChange(c, s.Name.Name, current)
 		}

@@ -41,6 +41,9 @@ func (c *candidate) compileWritableTable(ref ident.Ref, table *ast.CreateTable) 
 		if errs != nil {
 			return &generations.Outcome{Errors: errs}
 		}
+		if table.HasHistory() {
+			out.Compiled.History = table.Compiled.History
+		}
 		return out
 	}
 	*out.Compiled = ast.Compiled{
@@ -54,18 +57,22 @@ func (c *candidate) compileWritableTable(ref ident.Ref, table *ast.CreateTable) 
 }
 
 // checkKeepsRows rejects a change after which the stored rows of a writable table would be reset or
-// misread. A new column can do that by taking the field name of one like "Unit Price".
+// misread. ADD COLUMN can do that by taking the field name of one like "Unit Price".
 func (c *candidate) checkKeepsRows(old, next *ast.CreateTable, parts []ast.Definition) fault.Diagnostics {
-	kept := map[string]bool{}
+	var fields []ast.FieldDecl
 	for _, part := range parts {
 		if schema, ok := part.(*ast.CreateSchema); ok && schema.DefName() == next.DefName() {
-			for _, f := range schema.Fields {
-				kept[astutil.Shape(f)] = true
-			}
+			fields = schema.Fields[1:]
 		}
 	}
-	for _, f := range c.base.RelayFields(old.DefName()) {
-		if !kept[astutil.Shape(f)] {
+	oldNumbers, numbers := old.History().Numbers(), next.History().Numbers()
+	for i, f := range ColumnFields(c.base, old)[:len(oldNumbers)] {
+		position, found := slices.BinarySearch(numbers, oldNumbers[i])
+		switch {
+		case next.HasHistory() && !found: // it is dropped
+		case found && astutil.Shape(fields[position]) == astutil.Shape(f):
+		case next.Revision() != old.Revision() && fields[position].Type.Equal(f.Type):
+		default:
 			return fault.Diagnostics{fault.At(fault.StagePlan, fault.SQLHistoryLost, next.Name.Span,
 				"the change would lose the values that TABLE "+string(next.DefName())+" stores as `"+string(f.Name.Name)+"`",
 				"give a new column another name, or copy the rows to a new table with INSERT ... SELECT")}

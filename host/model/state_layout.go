@@ -43,6 +43,8 @@ type StateConversion struct {
 	To   StateShape `json:"to,string"`
 	// Rows has a mapping for each schema of stored rows: two for a correlator, one for a reorderer or relay.
 	Rows []rowcodec.Mapping `json:"rows,omitempty"`
+	// Layouts replaces Rows for a table with RowLayouts.
+	Layouts *LayoutChange `json:"layouts,omitempty"`
 	// Aggregates is set for a window.
 	Aggregates *aggregate.Mapping `json:"aggregates,omitempty"`
 	// Starts is the number of successful starts of the domain before the change.
@@ -120,6 +122,8 @@ type stateLayout struct {
 	// functions has a line for each UDF whose results are stored.
 	functions string
 	rows      []*types.Schema
+	// history is ResultTable.Layouts.
+	history *RowLayouts
 	// aggregates is nil except for windows. required lists the calls whose result must not be null.
 	aggregates *aggregate.Set
 	required   []aggregate.Use
@@ -145,6 +149,10 @@ func convertState(old, next *Node) (c StateConversion, resetReason string) {
 	}
 
 	c = StateConversion{From: old.Shape(), To: next.Shape()}
+	if to.history != nil {
+		c.Layouts = &LayoutChange{From: from.history.current(), To: to.history.Current}
+		return c, ""
+	}
 	for i := range to.rows {
 		mapping, reason := mapRows(from.rows[i], to.rows[i])
 		if reason != "" {

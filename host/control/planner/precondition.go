@@ -140,6 +140,9 @@ func (d Domain) identity(ref ident.Ref) string {
 	text := fmt.Sprintf("%s %q %d", ref.Kind, def.Head().StoredAs(), d.stored(ref).Created)
 	if table := ast.AsWritableTable(def); table != nil {
 		text += fmt.Sprint(" ", astutil.CompiledOf(table).Serial) // one commit can drop and create it
+		if table.Revision() > 0 {                                 // a name may stand for another column since
+			text += fmt.Sprint(" ", table.Revision())
+		}
 	}
 	return text
 }

@@ -90,6 +90,9 @@ func (v *Validator) Read(d *registry.Domain) (planner.Domain, fault.Diagnostics)
 	now.Protobuf, now.HashMaps, now.Functions = v.Protobuf, v.HashMaps, v.Functions
 	now.ModuleChecksum = v.ModuleChecksum
 	now.FileStatistics = fileStatistics{v.FileRoot}
+	if v.State != nil && v.State().Upgraded() {
+		now.Options = []model.Option{model.StartHistories()}
+	}
 	if v.Connectors != nil {
 		now.Connectors = sync.OnceValue(func() planner.Connectors { return v.Connectors(d.Name) })
 	}

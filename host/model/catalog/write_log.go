@@ -27,12 +27,14 @@ var writeLogKey = key{ident.KindExpander, ast.WriteLogName}
 type loggedTable struct {
 	serial         int
 	storedAs, name ident.Name
-	// claimsAll is part of the key because the plan of the log depends on it.
+	// claimsAll and revision are part of the key because the plan of the log depends on them.
 	claimsAll bool
+	revision  int
 }
 
 func (t loggedTable) Compare(o loggedTable) int {
-	order := cmp.Or(cmp.Compare(t.serial, o.serial), cmp.Compare(t.storedAs, o.storedAs), cmp.Compare(t.name, o.name))
+	order := cmp.Or(cmp.Compare(t.serial, o.serial), cmp.Compare(t.storedAs, o.storedAs), cmp.Compare(t.name, o.name),
+		cmp.Compare(t.revision, o.revision))
 	switch {
 	case order != 0 || t.claimsAll == o.claimsAll:
 		return order
@@ -53,7 +55,7 @@ func asLogged(def ast.Definition) (_ loggedTable, ok bool) {
 	if table == nil || table.Compiled == nil {
 		return loggedTable{}, false
 	}
-	return loggedTable{table.Compiled.Serial, table.StoredAs(), table.DefName(), ClaimsAll(table)}, true
+	return loggedTable{table.Compiled.Serial, table.StoredAs(), table.DefName(), ClaimsAll(table), table.Revision()}, true
 }
 
 // relay returns the relay through which the table gets its changes.
@@ -94,7 +96,7 @@ func (c Catalog) CompareLogged(a, b ident.Name) int {
 }
 
 // SameLoggedTables reports whether two catalogs have the same writable tables under the same names, and
-// with the same result of ClaimsAll. It is fast if one was derived from the other.
+// with the same revisions and results of ClaimsAll. It is fast if one was derived from the other.
 func (c Catalog) SameLoggedTables(other Catalog) bool {
 	for range sorted.Changed(c.logged, other.logged) {
 		return false

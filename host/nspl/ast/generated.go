@@ -72,6 +72,8 @@ type Compiled struct {
 	// so far.
 	Serial     int `json:"serial,omitempty"`
 	LastSerial int `json:"last_serial,omitempty"`
+	// History is set for a writable table once ALTER TABLE has changed it without a copy.
+	History *ColumnHistory `json:"history,omitempty"`
 	// Timing is set for a table. It is in none of the generated definitions, so changing it keeps state.
 	Timing TableTiming `json:"timing,omitzero"`
 

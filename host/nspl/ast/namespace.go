@@ -68,6 +68,13 @@ const MarkerPrefix = "pg_commit_"
 // sessionName matches a session's tag, which has its process ID and its start in base 36.
 var sessionName = regexp.MustCompile(`^(?:` + TemporaryPrefix + `|` + StagingPrefix + `)(\d+_[0-9a-z]{11,13})[._]`)
 
+var stagingNamespace = regexp.MustCompile(StagingPrefix + `\w+\.`)
+
+// WithoutStagingNamespaces returns a message that calls staged tables by the names that their sessions have given them.
+func WithoutStagingNamespaces(message string) string {
+	return stagingNamespace.ReplaceAllString(message, "")
+}
+
 // SessionOf returns the tag of the session that owns a temporary or staged object, and otherwise "".
 func SessionOf(name ident.Name) string {
 	if BelongsToSession(string(name)) {

@@ -110,6 +110,10 @@ func verbTable(kind ident.Kind) (table []verbChoice) {
 func (p *parser) alterOp(kind ident.Kind, table []verbChoice) ast.AlterOp {
 	start := p.tok.Span.Offset
 	clear(p.offered)
+	if kind == ident.KindTable && p.atRedefinition() {
+		change := p.redefinition()
+		return ast.AlterOp{Node: p.from(start), Verb: ast.AlterColumns, Value: change}
+	}
 	if ast.IsSQL(kind) {
 		p.rejectPhrases(unsupportedAlterations)
 	}

@@ -65,6 +65,8 @@ func simpleValue(value any) string {
 		return Retention(v.OrNil())
 	case ast.AddedColumn:
 		return v.Text.Value
+	case ast.Redefinition:
+		return redefinition(v)
 	case ast.WireField:
 		return wireField(v)
 	case ast.Text:

@@ -4,6 +4,7 @@ package print
 
 import (
 	"fmt"
+	"strconv"
 	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/types"
@@ -41,6 +42,21 @@ func TableElements(t *ast.CreateTable) string {
 		addConstraint(key.Name, "FOREIGN KEY "+columnList(key.Columns)+" "+key.Text)
 	}
 	return "(\n  " + strings.Join(elements, ",\n  ") + "\n)"
+}
+
+func redefinition(change ast.Redefinition) string {
+	var sources []string
+	for _, position := range change.Kept {
+		sources = append(sources, strconv.Itoa(position+1))
+	}
+	for _, fill := range change.Added {
+		if fill.Encoded == nil {
+			sources = append(sources, "NULL")
+		} else {
+			sources = append(sources, fmt.Sprintf("'%x' AS '%x'", fill.SQL, fill.Encoded))
+		}
+	}
+	return change.Elements.Value + " FROM (" + strings.Join(sources, ", ") + ")"
 }
 
 func tableColumn(c ast.TableColumn) string {

@@ -60,7 +60,7 @@ func (m *machine) entry(s *stateful.Step, key []byte) (e entry) {
 func (m *machine) loadEntry(s *stateful.Step, key []byte, e *entry) {
 	if value, ok := s.State.Get(m.branch, entries, key); ok {
 		m.loadedEntry = append(m.loadedEntry[:0], value...)
-		m.check(e.decode(m.loadedEntry))
+		m.check(m.reader.decode(e, m.loadedEntry))
 	}
 }
 
@@ -218,6 +218,10 @@ func (m *machine) store(s *stateful.Step, key []byte, e *entry) {
 		s.State.Delete(m.branch, entries, key)
 		return
 	}
+	if m.layoutKey != nil {
+		e.recordKey = m.layoutKey
+		defer func() { e.recordKey = nil }()
+	}
 	m.encoded = e.append(m.encoded[:0], &m.versions)
 	s.State.Put(m.branch, entries, key, m.encoded)
 }
@@ -265,7 +269,7 @@ func (m *machine) sweep(s *stateful.Step) {
 		visited++
 		var e entry
 		m.loadedEntry = append(m.loadedEntry[:0], value...)
-		m.check(e.decode(m.loadedEntry))
+		m.check(m.reader.decode(&e, m.loadedEntry))
 		if e.snapshot < m.header.sweepBefore {
 			m.sweepEntry(s, bytes.Clone(key), e)
 		}

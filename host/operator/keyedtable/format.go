@@ -6,9 +6,7 @@ import (
 	"cmp"
 	"encoding/binary"
 
-	"github.com/nervix-go/nervix/host/flow/epoch"
 	"github.com/nervix-go/nervix/host/flow/origin"
-	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/operator/versioned"
 	"github.com/nervix-go/nervix/host/storage/keyed"
 	"github.com/nervix-go/nervix/host/storage/keyed/rowcodec"
@@ -135,48 +133,21 @@ func (e *entry) emittersRow(h *versioned.History) []byte {
 	return e.viewsRow()
 }
 
-// RowAt returns the row that a value of the first table has in a pinned epoch, or in versioned.Current. It is
-// empty if the key had none. h is working memory.
-func RowAt(value []byte, n epoch.Number, h *versioned.History) ([]byte, error) {
-	if row, rest, ok := cutSettledRow(value); ok && versioned.UnchangedSince(n, value[0], rest) {
-		return row, nil
-	}
-	var e entry
-	err := e.decode(value)
-	err = cmp.Or(err, e.loadHistory(h))
-	if v, ok := h.At(n); ok {
-		return v.Row, err
-	}
-	return e.row, err
+// recordKeyOffset is where the length of the record key stands in a value that cutSettledRow accepts.
+const recordKeyOffset = 2
+
+// settledRecordKey returns the record key in such a value.
+func settledRecordKey(value []byte) []byte {
+	return value[recordKeyOffset+1:][:value[recordKeyOffset]]
 }
 
-// NewEntryDecoder returns a decoder for the entries of a table.
-func NewEntryDecoder() versioned.EntryDecoder {
-	var h versioned.History
-	return func(_ keyed.State, _ keyed.Branch, _, value []byte) (versioned.Version, *versioned.History, error) {
-		if row, rest, ok := cutSettledRow(value); ok {
-			versions, _, err := versioned.CutVersions(value[0], rest)
-			if err == nil {
-				err = h.Decode(value[0], versions, nil, row)
-			}
-			return versioned.Version{Row: row, Copies: int64(min(len(row), 1))}, &h, err
-		}
-		var e entry
-		err := e.decode(value)
-		if err == nil {
-			err = e.loadHistory(&h)
-		}
-		return versioned.Version{Row: e.row, Copies: int64(min(len(e.row), 1))}, &h, err
-	}
-}
-
-// cutSettledRow is a faster entry.decode for most entries: those without recordKey, sent and emitted, whose
-// snapshot takes one byte. rest starts with the versions.
+// cutSettledRow is a faster entry.decode for most entries: those without sent and emitted, whose snapshot
+// takes one byte. rest starts with the versions.
 func cutSettledRow(value []byte) (row, rest []byte, ok bool) {
-	const rowOffset = 3
-	if len(value) <= rowOffset || value[0]&flagEmitted != 0 || value[0]|value[1] >= 0x80 || value[2] != 0 {
+	if len(value) <= recordKeyOffset || value[0]&flagEmitted != 0 || value[0]|value[1]|value[2] >= 0x80 {
 		return nil, nil, false
 	}
+	rowOffset := min(recordKeyOffset+1+int(value[recordKeyOffset]), len(value))
 	size, n := binary.Uvarint(value[rowOffset:])
 	rest = value[rowOffset+max(n, 0):]
 	if n <= 0 || size >= uint64(len(rest)) || rest[size] != 0 {
@@ -294,11 +265,11 @@ func (st *stream) decode(value []byte) error {
 	return r.err
 }
 
-// convert implements stateful.Spec.Convert.
-func convert(dst []byte, conversion *model.StateConversion, t keyed.Table, value []byte) (_ []byte, err error) {
+// convertValue appends a value of a table with its rows mapped. It returns nil for a table without rows.
+func convertValue(dst []byte, mapping *rowcodec.Mapping, t keyed.Table, value []byte) (_ []byte, err error) {
 	convertRow := func(row []byte) []byte {
 		if len(row) > 0 && err == nil {
-			row, err = conversion.Rows[0].Append(nil, row)
+			row, err = mapping.Append(nil, row)
 		}
 		return row
 	}

@@ -18,12 +18,12 @@ func TestConversionKeepsUnsentInserts(t *testing.T) {
 	}
 	key, before, after := []byte{1, 7}, []byte{0, 7}, []byte{0b10, 7}
 
-	got, err := convert(nil, addColumn, insertBatches, appendBytes(nil, key, before, key, before))
+	got, err := convert(nil, nil, addColumn, insertBatches, appendBytes(nil, key, before, key, before))
 	require.NoError(t, err)
 	require.Equal(t, string(got), string(appendBytes(nil, key, after, key, after)))
 
 	e := entry{row: before, place: batchRows + 1}
-	got, err = convert(nil, addColumn, entries, e.append(nil, new(versioned.History)))
+	got, err = convert(nil, nil, addColumn, entries, e.append(nil, new(versioned.History)))
 	require.NoError(t, err)
 	require.NoError(t, e.decode(got))
 	require.Equal(t, e.place, batchRows+1)

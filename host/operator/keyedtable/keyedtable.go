@@ -32,11 +32,14 @@ import (
 
 // Spec returns the description of a table for the driver. plan.Changes must be set.
 func Spec(plan *model.ResultTable) stateful.Spec {
-	spec := versioned.Spec(plan, backfills, func() versioned.Machine { return newMachine(plan) }, NewEntryDecoder)
+	spec := versioned.Spec(plan, backfills, func() versioned.Machine { return newMachine(plan) },
+		func() versioned.EntryDecoder { return NewEntryDecoder(plan) })
 	// Applications read and update the rows of a writable table, so those use all free state memory.
 	writable := plan.Changes.WriteTag != ""
 	spec.MostlyCold = !writable
-	spec.Convert = convert
+	spec.Convert = func(dst []byte, conversion *model.StateConversion, t keyed.Table, value []byte) ([]byte, error) {
+		return convert(dst, plan.Layouts, conversion, t, value)
+	}
 	spec.EarlierSchemas = func(route int) []*types.Schema {
 		return earlierSchemas(plan.Rows.Values, plan.Routes[route].Relay.Schema)
 	}
@@ -64,6 +67,9 @@ type machine struct {
 	plan      *model.ResultTable
 	table     *versioned.Step
 	encodings []rowcodec.Encoding
+	// reader decodes the entries. layoutKey is the result of that function.
+	reader    EntryReader
+	layoutKey []byte
 	// required lists the columns that must not be null.
 	required []int
 	// hasLargeValues means that a column outside the key has values of varying size, which can be omitted.
@@ -103,7 +109,7 @@ var (
 )
 
 func newMachine(plan *model.ResultTable) *machine {
-	m := &machine{plan: plan, output: newOutput(plan)}
+	m := &machine{plan: plan, output: newOutput(plan), reader: NewEntryReader(plan), layoutKey: layoutKey(plan.Layouts)}
 	m.normalizer.TrimSchemaID = plan.Changes.Debezium
 	for i, f := range plan.Rows.Values.Fields() {
 		m.encodings = append(m.encodings, rowcodec.EncodingOf(f.Type.Arrow()))

@@ -241,10 +241,12 @@ func (m *machine) Feed() *feed.Feed { return m.feed }
 // FeedRow implements feed.Source.
 func (m *machine) FeedRow(_ *stateful.Step, _ keyed.Branch, _, value []byte) feed.Row {
 	if row, _, ok := cutSettledRow(value); ok && value[0]&flagMarked == 0 {
+		row, err := m.reader.currentRow(value, row)
+		m.check(err)
 		return feedRow(row)
 	}
 	var e entry
-	m.check(e.decode(value))
+	m.check(m.reader.decode(&e, value))
 	return feedRow(e.viewsRow())
 }
 
@@ -313,7 +315,7 @@ func (m *machine) backfill(s *stateful.Step, reader string, send func(key []byte
 	var e entry
 	visited := 0
 	s.State.Scan(m.branch, entries, bytes.Clone(from), nil, false, func(key, value []byte) bool {
-		m.check(e.decode(value))
+		m.check(m.reader.decode(&e, value))
 		if visited > 0 && s.ShouldYield() || !send(key, &e) {
 			next = bytes.Clone(key)
 			return false

@@ -93,7 +93,7 @@ func newEntry(plan *model.ResultTable) entry {
 // NewEntryDecoder returns a decoder for the entries of any result table.
 func NewEntryDecoder(plan *model.ResultTable) versioned.EntryDecoder {
 	if plan.Changes != nil {
-		return keyedtable.NewEntryDecoder()
+		return keyedtable.NewEntryDecoder(plan)
 	}
 	e := newEntry(plan)
 	return func(state keyed.State, b keyed.Branch, key, value []byte) (versioned.Version, *versioned.History, error) {

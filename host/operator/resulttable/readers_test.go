@@ -45,7 +45,7 @@ func (s *passSimulation) changeIndexes() {
 
 // readByIndex reads an epoch through the index on v, in all branches in which that claims to be complete.
 func (s *passSimulation) readByIndex(n epoch.Number) statefultest.Bag {
-	bag, index := statefultest.Bag{}, versioned.NewIndex([]int{1})
+	bag, index := statefultest.Bag{}, versioned.NewIndex([]int{1}, nil)
 	decode, fields := resulttable.NewEntryDecoder(&s.plan), rowcodec.NewFields(s.plan.Rows.Values.Arrow())
 	s.eachPart(func(state keyed.State) {
 		for _, b := range slices.Collect(state.Branches) {
@@ -83,7 +83,7 @@ func (s *passSimulation) indexesBuilt() bool {
 	s.eachPart(func(state keyed.State) {
 		for _, b := range slices.Collect(state.Branches) {
 			for _, index := range s.plan.Indexes {
-				built = built && versioned.NewIndex(index.Fields).Complete(state, b)
+				built = built && versioned.NewIndex(index.Fields, nil).Complete(state, b)
 			}
 		}
 	})

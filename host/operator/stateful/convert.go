@@ -221,7 +221,7 @@ func (c *converter) convertGroup(g *groupConversion, step *model.StateConversion
 		if b > m.branch {
 			m.branch, m.table, m.subkey = b, 0, nil
 		}
-		if c.spec.Extension != nil {
+		if c.spec.Extension != nil && step.Layouts == nil {
 			if err := c.spec.Extension.BeforeConversion(g.unit.state, b); err != nil {
 				return err
 			}

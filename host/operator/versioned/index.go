@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"encoding/binary"
 
+	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/operator/stateful"
 	"github.com/nervix-go/nervix/host/storage/keyed"
 	"github.com/nervix-go/nervix/host/storage/keyed/rowcodec"
@@ -17,11 +18,11 @@ const IndexTable = stateful.BranchExtensionTable
 // An Index orders the rows of a result table by some fields. It has an entry in IndexTable for each row that
 // any epoch can read, in the branch of that row:
 //
-//	key   = count:uvarint field:uvarint* values rowKey
+//	key   = count:uvarint column:uvarint* values rowKey
 //	value = length of rowKey:uvarint
 //
 // The entries carry no epoch. A reader looks up the row of its epoch, and takes it only if that has the
-// same entry. The fields identify an index, so a rename keeps it.
+// same entry. The numbers of its columns identify an index, so renaming it or dropping other columns keeps it.
 type Index struct {
 	Fields []int
 	prefix []byte
@@ -30,11 +31,11 @@ type Index struct {
 // maxIndexedBytes is the length at which the values in the key of an index are cut.
 const maxIndexedBytes = 256
 
-// NewIndex returns the index on some fields of the stored rows.
-func NewIndex(fields []int) Index {
+// NewIndex returns the index on some fields of the stored rows. layouts is that of their table.
+func NewIndex(fields []int, layouts *model.RowLayouts) Index {
 	prefix := binary.AppendUvarint(nil, uint64(len(fields)))
 	for _, field := range fields {
-		prefix = binary.AppendUvarint(prefix, uint64(field))
+		prefix = binary.AppendUvarint(prefix, uint64(layouts.Number(field)))
 	}
 	return Index{Fields: fields, prefix: prefix[:len(prefix):len(prefix)]}
 }

@@ -47,7 +47,7 @@ func (k *keyBuffer) reset() { k.keys, k.data = k.keys[:0], k.data[:0] }
 func newIndexer(spec *tableSpec) *indexer {
 	x := &indexer{decode: spec.newDecoder(), fields: rowcodec.NewFields(spec.rowSchema)}
 	for _, plan := range spec.indexes {
-		if index := NewIndex(plan.Fields); x.find(index.prefix) < 0 {
+		if index := NewIndex(plan.Fields, spec.layouts); x.find(index.prefix) < 0 {
 			x.wanted = append(x.wanted, index)
 		}
 	}

@@ -77,7 +77,8 @@ func newRetention(spec *tableSpec) *retention {
 	}
 	columns := []int{spec.retention.Field}
 	return &retention{
-		plan: spec.retention, index: NewIndex(columns), fields: rowcodec.NewFields(spec.rowSchema), columns: columns,
+		plan: spec.retention, index: NewIndex(columns, spec.layouts),
+		fields: rowcodec.NewFields(spec.rowSchema), columns: columns,
 	}
 }
 

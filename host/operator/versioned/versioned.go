@@ -61,6 +61,7 @@ func Spec(
 		handover:     plan.Handover,
 		feed:         feed.NewSpec(&plan.Relational),
 		rowSchema:    plan.Rows.Values.Arrow(),
+		layouts:      plan.Layouts,
 		indexes:      plan.Indexes,
 		retention:    plan.Retention,
 		newDecoder:   newDecoder,
@@ -84,6 +85,7 @@ type tableSpec struct {
 	feed     feed.Spec
 
 	rowSchema  *arrow.Schema
+	layouts    *model.RowLayouts
 	indexes    []model.StoredIndex
 	retention  *model.Retention
 	newDecoder func() EntryDecoder

@@ -15,7 +15,7 @@ import (
 )
 
 // The record of a sequence is its next value, as 8 bytes in little-endian order. Its key is the ID of
-// its table, sequenceSeparator, and the index of its column in decimal digits.
+// its table, sequenceSeparator, and the ast.CreateTable.ColumnNumber of its column in decimal digits.
 const sequenceSeparator = "\x00"
 
 // A SequenceChange advances or sets the counter of an identity column.
@@ -42,7 +42,7 @@ func (c *SequenceChange) key() []byte {
 // because the counters of a fenced table may have passed to its copy.
 func (m *machine) commitSequences(s *stateful.Step, tx *Transaction, now vtime.Mono) Outcome {
 	for i, c := range tx.Sequences {
-		if t := m.tables[c.Table]; t != nil && c.Name != "" && t.fence.blocks(tx) {
+		if t := m.tables[c.Table]; t != nil && c.Name != "" && t.fence.blocks(tx) && !t.fence.admitsSequences {
 			return Outcome{Verdict: Fenced, Table: i, Fence: t.fence.holder, FenceAge: now.Sub(t.fence.since)}
 		}
 	}

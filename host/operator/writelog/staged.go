@@ -171,7 +171,7 @@ func (st *stage) commit(s *stateful.Step, x *stagedTransaction, last *Transactio
 			outcome.Applying = append(outcome.Applying, t.ID)
 		}
 		if w.Copied != 0 {
-			st.log.setFence(t, fence{holder: last.Fence, since: now})
+			st.log.raiseFence(t, last, w, now)
 		}
 	}
 	return outcome

@@ -145,7 +145,7 @@ func Commit(log stateful.Machine, s *stateful.Step, tx *Transaction, now vtime.M
 			m.emit(s, t, w.Changes, truncation, func(key []byte) { m.remember(t, key) })
 		}
 		if w.Copied != 0 {
-			m.setFence(t, fence{holder: tx.Fence, since: now})
+			m.raiseFence(t, tx, w, now)
 		}
 	}
 	m.changeSequences(s, tx.Sequences)

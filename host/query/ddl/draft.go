@@ -8,7 +8,7 @@
 //   - Names applies search_path.
 //   - Draft has the definitions that the transaction has queued.
 //   - Resolver redirects a query or write from those to the committed objects that have their rows.
-//   - Rewrite describes the copy of a table that replaces it when its columns or constraints change.
+//   - Rewrite describes a change of the columns or constraints of a table.
 package ddl
 
 import (

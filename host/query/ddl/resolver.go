@@ -252,7 +252,7 @@ func (r *Resolver) bind(name ident.Name, inFrom bool) (Binding, error) {
 	stored := r.Draft.Stored(def)
 	switch def := def.(type) {
 	case *ast.CreateTable:
-		if stored != nil && len(stored.(*ast.CreateTable).Columns) == len(def.Columns) {
+		if stored != nil && canStandFor(stored.(*ast.CreateTable), def, !inFrom) {
 			break
 		}
 		if !def.Writable || !r.Draft.Complete() || stored != nil && r.Draft.CheckReplaceable(def) != nil {
@@ -269,6 +269,15 @@ func (r *Resolver) bind(name ident.Name, inFrom bool) (Binding, error) {
 		}
 	}
 	return Binding{name: name, stored: stored.DefName()}, nil
+}
+
+// canStandFor reports whether a statement can use a committed table in place of its definition in the draft. One that
+// writes also needs the defaults and constraints.
+func canStandFor(stored, def *ast.CreateTable, writes bool) bool {
+	if stored == def || !def.Writable {
+		return len(stored.Columns) == len(def.Columns)
+	}
+	return sameColumns(stored, def) && (!writes || stored.Text.Value == def.Text.Value)
 }
 
 // isCurrent reports whether the committed rows of a relation are those that the transaction must see.

@@ -18,7 +18,11 @@ import (
 	"github.com/nervix-go/nervix/host/query"
 )
 
-// A Rewrite describes the table that replaces a writable one, and how its rows are computed.
+// A Rewrite describes a change of a writable table, and how its rows are computed from the committed ones. The session
+// applies it in one of two ways:
+//
+//	in place   Redefine returns statements that keep the stored rows. Validation returns the query that checks them.
+//	as a copy  Table, Copy and Swap create a new table, fill it, and give it the name of the old one.
 type Rewrite struct {
 	// Source is the committed table that has the rows, or nil if there are none yet.
 	Source *ast.CreateTable
@@ -28,36 +32,86 @@ type Rewrite struct {
 	table   *ast.CreateTable
 	origins []origin
 	indexes []*ast.CreateIndex
-	// changed is set once a change has had an effect.
-	changed bool
+	// before and indexesBefore are those of the draft.
+	before        *ast.CreateTable
+	indexesBefore []*ast.CreateIndex
+	// rowsBefore is an operand of FROM that has the rows of Source with the columns of before.
+	rowsBefore string
+	// satisfied has the conditions of the checks that the rows are known to pass.
+	satisfied []*ast.SQLExpr
+	// changed is set once a change has had an effect, and needsCopy once one cannot be made in place.
+	changed, needsCopy bool
 }
 
 // An origin is where the values of a column come from.
 type origin struct {
-	// value is SQL over the columns of the source. It is empty for a new identity.
+	// value is SQL over Rewrite.rowsBefore. It is empty for a new identity.
 	value string
-	// column is the position in the source, or -1.
-	column int
+	// column is the position in the source, and previous that in the table of the draft. Either may be -1.
+	column, previous int
+	// mayBeNull is false if all values are known to be present.
+	mayBeNull bool
+	// fill is the default of a new column, or nil. encoded is its value, once SetFill has been called.
+	fill    *ast.SQLExpr
+	encoded []byte
 }
 
 // NewRewrite returns a rewrite that keeps a table of the draft as it is.
 func (d *Draft) NewRewrite(table *ast.CreateTable) *Rewrite {
-	r := &Rewrite{Source: ast.AsWritableTable(d.Stored(table)), table: astutil.Clone(table)}
+	r := &Rewrite{Source: ast.AsWritableTable(d.Stored(table)), table: astutil.Clone(table), before: table}
 	r.Preconditions = append(d.expect(table, planner.SameDefinition), d.expect(table, planner.SameReaders)...)
 	if table.HasHiddenKey() {
 		r.table.Columns, r.table.Key = r.table.DeclaredColumns(), nil
 	}
-	for i, column := range r.table.Columns {
-		if r.Source != nil && i < len(r.Source.DeclaredColumns()) {
-			r.origins = append(r.origins, origin{print.SQLName(column.Name.Text), i})
-		} else {
-			r.origins = append(r.origins, origin{"NULL", -1})
-		}
+	var sourceNumbers []int
+	if r.Source != nil {
+		sourceNumbers = r.Source.History().Numbers()
+	}
+	for i, number := range table.History().Numbers() {
+		r.origins = append(r.origins, origin{
+			value: print.SQLName(table.Columns[i].Name.Text), column: slices.Index(sourceNumbers, number), previous: i,
+			mayBeNull: !table.Columns[i].NotNull && !r.mentions(r.table.Key, i),
+		})
+	}
+	if r.Source != nil {
+		r.rowsBefore = r.selectRowsBefore()
+	}
+	for _, check := range r.table.Checks {
+		r.satisfied = append(r.satisfied, check.Condition)
 	}
 	for ref := range d.Catalog.Indexes(table.DefName()) {
-		r.indexes = append(r.indexes, astutil.Clone(d.Catalog.Find(ref).(*ast.CreateIndex)))
+		r.indexesBefore = append(r.indexesBefore, d.Catalog.Find(ref).(*ast.CreateIndex))
 	}
+	r.indexes = astutil.Clone(r.indexesBefore)
 	return r
+}
+
+// selectRowsBefore returns rowsBefore. No change must have been applied.
+func (r *Rewrite) selectRowsBefore() string {
+	if sameColumns(r.Source, r.before) {
+		return Quote(r.Source.DefName())
+	}
+	var items []string
+	history := r.before.History()
+	for i, number := range history.Numbers() {
+		value := cast(cmp.Or(history.Columns[number].Fill.SQL, "NULL"), r.table.Columns[i])
+		if position := r.origins[i].column; position >= 0 {
+			value = print.SQLName(r.Source.Columns[position].Name.Text)
+		}
+		items = append(items, value+" AS "+r.origins[i].value)
+	}
+	return "(SELECT " + strings.Join(items, ", ") + " FROM " + Quote(r.Source.DefName()) + ")"
+}
+
+func cast(value string, column ast.TableColumn) string {
+	return "CAST(" + value + " AS " + column.TypeText + ")"
+}
+
+// sameColumns reports whether a query finds the same columns in two definitions of one table.
+func sameColumns(stored, def *ast.CreateTable) bool {
+	sameName := func(a, b ast.TableColumn) bool { return a.Name.Text == b.Name.Text }
+	return slices.EqualFunc(stored.Columns, def.Columns, sameName) &&
+		slices.Equal(stored.History().Numbers(), def.History().Numbers())
 }
 
 // Changed reports whether the new table differs from the old one.
@@ -81,7 +135,7 @@ func (r *Rewrite) Copy(staged ident.Name) string {
 		}
 	}
 	return fmt.Sprintf("INSERT INTO %s (%s) OVERRIDING SYSTEM VALUE SELECT %s FROM %s AS %s", Quote(staged),
-		strings.Join(columns, ", "), strings.Join(values, ", "), Quote(r.Source.DefName()), Quote(r.table.DefName()))
+		strings.Join(columns, ", "), strings.Join(values, ", "), r.rowsBefore, Quote(r.table.DefName()))
 }
 
 // Sequences yields the new and the old position of each identity column that the source has too.
@@ -134,7 +188,7 @@ func (r *Rewrite) changeColumn(i int, c ast.TableChange) error {
 	case ast.RenameColumn:
 		return r.renameColumn(i, ast.SQLName{Text: c.Text, Span: c.Name.Span})
 	case ast.SetColumnType:
-		column.TypeText = c.Text
+		column.TypeText, r.needsCopy = c.Text, true
 		r.origins[i].value = cmp.Or(c.Using, r.origins[i].value)
 		if column.Identity != nil { // SERIAL would determine the type
 			column.Identity.Serial = false
@@ -165,12 +219,14 @@ func (r *Rewrite) add(added *ast.CreateTable, optional bool) error {
 	}
 	t := r.table
 	for _, column := range added.Columns {
-		o := origin{column: -1}
+		o := origin{column: -1, previous: -1, mayBeNull: true, fill: column.Default}
 		if column.Identity == nil {
 			o.value = cmp.Or(column.DefaultText, "NULL")
 		}
 		t.Columns, r.origins = append(t.Columns, column), append(r.origins, o)
+		r.needsCopy = r.needsCopy || column.Identity != nil || column.Default != nil && !isConstant(column.Default)
 	}
+	r.needsCopy = r.needsCopy || len(added.Key) > 0 || len(added.Uniques) > 0
 	if len(added.Key) > 0 {
 		if len(t.Key) > 0 {
 			return errorAt(added.Key[0].Span, fault.SQLName, "the table already has a PRIMARY KEY", "drop that constraint first")
@@ -306,7 +362,7 @@ func (r *Rewrite) dropKey() {
 			r.table.Columns[i].NotNull = true
 		}
 	}
-	r.table.Key, r.table.KeyName = nil, ""
+	r.table.Key, r.table.KeyName, r.needsCopy = nil, "", true
 	r.table.Labels = r.table.Labels.With(ast.Labels{ast.LabelPartName + "pkey": ""})
 }
 

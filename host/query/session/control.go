@@ -139,6 +139,8 @@ func (s *session) executeControl(
 	}
 	switch {
 	case err != nil:
+	case ast.Redefines(stmt):
+		err = &query.Error{Diagnostics: control.RejectRedefinition()}
 	case traits.Queueable() && s.domain == "":
 		err = s.errNoDomain()
 	case traits.Queueable() && (t.explicit || !last || t.hasWrites() || len(t.queued) > 0 || len(t.reads) > 0):
@@ -197,6 +199,7 @@ func (s *session) send(
 	request := control.Request{User: s.role(), Domain: s.domain, Text: text, Transaction: s.txn.definitions}
 	request.Session, request.Login = s.ownerTag, s.loginBehindRole()
 	request.Preconditions = preconditions
+	request.RowsChecked = true // executeControl rejects the statements of clients that would need it
 	request.LockTimeout = s.lockTimeout()
 	deadline, delay := osclock.After(busyWait), osclock.Backoff{Min: 5 * time.Millisecond, Max: 200 * time.Millisecond}
 	model, wait := s.modelRevision(), s.newLockWait()
@@ -402,7 +405,8 @@ func (s *session) commitDefinitions(ctx context.Context) error {
 	}
 	s.noteWarnings(out)
 	t.queued, t.draft, t.classified, t.observed = nil, nil, 0, 0
-	t.preconditions = nil
+	t.preconditions, t.redefined = nil, nil
+	t.stopRenewingLocks()
 	t.releaseOutdatedSnapshot()
 	return nil
 }
@@ -420,6 +424,7 @@ func (s *session) revertDefinitions() {
 	id := s.txn.definitions
 	s.txn.definitions, s.txn.queued, s.txn.draft = ident.Reference{}, nil, nil
 	s.txn.classified = 0
+	s.txn.stopRenewingLocks()
 	if id.IsZero() {
 		return
 	}

@@ -71,7 +71,8 @@ func TestChangeWaitsAsLongAsAnotherRuns(t *testing.T) {
 func TestUnknownHolderHasEndedOnlyIfAQuorumConfirmsIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		plane := &flakyControl{failures: 2, failure: fault.Diagnostics{{Code: fault.ControlUnavailable}}}
-		_, err := sessionOf(plane).awaitFence(t.Context(), writelog.Outcome{Fence: ident.Reference{1}}, "t")
+		s := sessionOf(plane)
+		_, err := s.awaitFence(t.Context(), new(s.newLockWait()), writelog.Outcome{Fence: ident.Reference{1}}, "t")
 		require.NoError(t, err)
 		require.Equal(t, plane.calls, 3)
 	})
@@ -104,17 +105,17 @@ func TestHolderThatOnlyTheQuorumKnowsKeepsItsFence(t *testing.T) {
 		}
 
 		s := sessionOf(&staleControl{confirmed: state})
-		_, err := s.awaitFence(t.Context(), writelog.Outcome{Fence: holder}, "t")
+		_, err := s.awaitFence(t.Context(), new(s.newLockWait()), writelog.Outcome{Fence: holder}, "t")
 		failure, ok := errors.AsType[*query.Error](err)
 		require.Equal(t, ok, true)
 		require.Equal(t, fault.CodeOf(failure.Diagnostics), fault.WriteConflict)
 
 		s.settings = withLockTimeout
-		_, err = s.awaitFence(t.Context(), writelog.Outcome{Fence: holder}, "t")
+		_, err = s.awaitFence(t.Context(), new(s.newLockWait()), writelog.Outcome{Fence: holder}, "t")
 		require.Equal(t, codeOf(err), fault.LockTimeout)
 
 		s.txn.hasMarker = true
-		_, err = s.awaitFence(t.Context(), writelog.Outcome{Fence: holder}, "t")
+		_, err = s.awaitFence(t.Context(), new(s.newLockWait()), writelog.Outcome{Fence: holder}, "t")
 		require.Equal(t, codeOf(err), fault.LockDeadlock)
 	})
 }

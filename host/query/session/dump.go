@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
@@ -103,10 +104,14 @@ func (s *session) sequenceState(ctx context.Context, name ast.SQLName) (last int
 		return 0, false, ddl.UnknownRelation(name.Text, name.Span)
 	}
 	stored := ast.AsWritableTable(draft.Stored(part.Table))
-	if stored == nil || part.Index >= len(stored.Columns) || stored.Columns[part.Index].Identity == nil {
+	column := -1
+	if stored != nil { // the transaction may have dropped an earlier column
+		column = slices.Index(stored.History().Numbers(), part.Table.ColumnNumber(part.Index))
+	}
+	if column < 0 || stored.Columns[column].Identity == nil {
 		return 0, false, query.NewError(fault.TransactionActive, "a new sequence cannot be read yet", "commit its table first")
 	}
-	sequence := s.sequenceOf(at, stored, part.Index)
+	sequence := s.sequenceOf(at, stored, column)
 	next, err := s.txn.writes.Draw(ctx, sequence, 0)
 	if previous := next - sequence.Identity().Increment; previous >= max(1, sequence.Identity().Start) {
 		return previous, true, err

@@ -111,7 +111,7 @@ func (s *session) checkEarlyCommit(graph *model.Graph) (relationChanges, error) 
 	t, statements := &s.txn, parseQueued(s.txn.queued)
 	t.original = cmp.Or(t.original, graph)
 	changes := changesOf(graph, statements)
-	if s.isPostgres() && t.explicit {
+	if s.isPostgres() && t.explicit || len(changes.redefined) > 0 && t.hasWrites() { // they may not fit the new columns
 		return changes, query.NewError(fault.TransactionActive,
 			"this statement depends on queued definitions that take effect only at COMMIT", "COMMIT before this statement")
 	}

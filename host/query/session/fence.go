@@ -17,15 +17,16 @@ import (
 	"github.com/nervix-go/nervix/host/registry"
 )
 
-// abandonedFenceAge is how long the holder of a fence may take to begin its COMMIT. After that a writer
+// abandonedFenceAge is how long the holder of a fence may take to renew it or to begin its COMMIT. After that a writer
 // ends it, because its session has probably failed with its node.
 const abandonedFenceAge = 30 * time.Second
 
-// fenceFor returns the fence for the tables that the transaction has read and that some statements replace.
+// fenceFor returns the fence for the tables that the transaction has read and that some statements replace,
+// and for those that they redefine.
 // holder is the transaction of the control plane in which those are queued.
 func (s *session) fenceFor(holder ident.Reference, statements []ast.Statement) (write.Fence, error) {
 	d := s.config.Control.State().Domains[s.domain]
-	if d == nil || holder.IsZero() || len(s.txn.reads) == 0 {
+	if d == nil || holder.IsZero() || len(s.txn.reads)+len(s.txn.redefined) == 0 {
 		return write.Fence{}, nil // the commit of any definitions reports the first two
 	}
 	graph, err := s.graphOf(d)
@@ -37,6 +38,11 @@ func (s *session) fenceFor(holder ident.Reference, statements []ast.Statement) (
 	var replaced write.Reads
 	for _, r := range s.txn.reads {
 		if changes.replaced[r.Name()] != "" || changes.replaced[r.NameIn(graph)] != "" {
+			replaced = append(replaced, r)
+		}
+	}
+	for _, r := range s.txn.redefined {
+		if changes.redefined[r.Name()] {
 			replaced = append(replaced, r)
 		}
 	}
@@ -74,14 +80,18 @@ func (l waitingLog) Commit(ctx context.Context, d *registry.Domain, tx writelog.
 	if !tx.Part.Abort { // that frees tables for other sessions
 		tx.LockTimeout = l.lockTimeout()
 	}
+	wait := l.newLockWait()
 	for {
 		outcome, err := l.config.WriteLog.Commit(ctx, d, tx)
 		if err != nil || outcome.Verdict != writelog.Fenced {
 			return outcome, err
 		}
-		ended, err := l.awaitFence(ctx, outcome, tx.TableName(outcome))
+		ended, err := l.awaitFence(ctx, &wait, outcome, tx.TableName(outcome))
 		if err != nil {
 			return writelog.Outcome{}, err
+		}
+		if ended == nil {
+			continue
 		}
 		tx.EndedFences = append(tx.EndedFences, outcome.Fence)
 		if newest := ended.Domains[d.Name]; newest != nil {
@@ -90,15 +100,17 @@ func (l waitingLog) Commit(ctx context.Context, d *registry.Domain, tx writelog.
 	}
 }
 
-// awaitFence returns a state in which the holder of the fence on a table has made all its changes.
-func (s *session) awaitFence(ctx context.Context, fenced writelog.Outcome, table ident.Name) (*registry.State, error) {
+// awaitFence returns a state in which the holder of the fence on a table has made all its changes. It returns nil
+// and no error if the log must be asked whether the holder has renewed the fence.
+func (s *session) awaitFence(
+	ctx context.Context, wait *lockWait, fenced writelog.Outcome, table ident.Name,
+) (*registry.State, error) {
 	abandoned, deadline := osclock.After(abandonedFenceAge-fenced.FenceAge), osclock.After(busyWait)
 	delay := osclock.Backoff{Min: time.Millisecond, Max: 50 * time.Millisecond}
-	wait := s.newLockWait()
 	for deadline.Left() > 0 {
 		state := s.config.Control.State()
 		holder, known := state.Transaction(fenced.Fence)
-		ended := known && holder.State.Finished()
+		ended, isOpen := known && holder.State.Finished(), known && holder.State == registry.TransactionOpen
 		switch {
 		case !known:
 			// Either this node is behind, or the holder has ended long ago or in the cluster of a backup.
@@ -106,16 +118,21 @@ func (s *session) awaitFence(ctx context.Context, fenced writelog.Outcome, table
 				_, known = confirmed.Transaction(fenced.Fence)
 				state, ended = confirmed, !known
 			}
-		case holder.State == registry.TransactionOpen && abandoned.Left() <= 0:
+		case isOpen && fenced.FenceAge >= abandonedFenceAge:
 			// The control plane orders this and the COMMIT. The next state shows which was first.
 			_ = s.settle(ctx, holder)
+			isOpen = false
+		case isOpen && abandoned.Left() <= 0:
+			return nil, nil
 		}
 		if ended && !s.replacementPending(state, table) {
 			return state, nil
 		}
-		if s.txn.hasMarker { // the holder cannot commit before this transaction has ended
-			message := "deadlock detected: another transaction is replacing TABLE " + string(table) +
-				", and waits for the definitions of this one, so nothing was committed"
+		// The holder cannot commit before a transaction with a marker has ended. It may also wait for a lock of this
+		// one, which would fail anyway if the holder commits.
+		if s.txn.hasMarker || isOpen && len(s.txn.lockRenewals) > 0 {
+			message := "deadlock detected: another transaction is changing TABLE " + string(table) +
+				", and may wait for the definitions of this one, so nothing was committed"
 			return nil, query.NewError(fault.LockDeadlock, message, "run the transaction again")
 		}
 		if err := wait.pause(ctx, delay.Next(), "a migration of TABLE "+string(table)); err != nil {
@@ -127,7 +144,7 @@ func (s *session) awaitFence(ctx context.Context, fenced writelog.Outcome, table
 		"see SHOW TRANSACTIONS, and run the transaction again")
 }
 
-// replacementPending reports whether a committed change will drop or rename a table once its views are built.
+// replacementPending reports whether a committed change will drop, rename or redefine a table once its views are built.
 func (s *session) replacementPending(state *registry.State, table ident.Name) bool {
 	d := state.Domains[s.domain]
 	if d == nil {
@@ -139,7 +156,11 @@ func (s *session) replacementPending(state *registry.State, table ident.Name) bo
 	}
 	for view := range graph.Catalog().OfKind(ident.KindView) {
 		pending := generations.PendingOf(view)
-		if pending != nil && changesOf(graph, parseQueued(pending.Statements)).replaced[table] != "" {
+		if pending == nil {
+			continue
+		}
+		changes := changesOf(graph, parseQueued(pending.Statements))
+		if changes.replaced[table] != "" || changes.redefined[table] {
 			return true
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
+	"github.com/nervix-go/nervix/host/query/ddl"
 )
 
 // relationChanges is what a list of definitions does to tables and views. All maps but origins have the
@@ -18,6 +19,8 @@ type relationChanges struct {
 	replaced map[ident.Name]string
 	// dropped has a part of those, and touched also those that are altered in any other way.
 	dropped, touched map[ident.Name]bool
+	// redefined has the tables that get other columns or constraints in place.
+	redefined map[ident.Name]bool
 	// origins maps each name that has passed to another relation to the first name of that, or to one of
 	// the constants below.
 	origins map[ident.Name]ident.Name
@@ -36,7 +39,7 @@ func isNewTable(origin ident.Name) bool { return origin == createdTable || ast.S
 func changesOf(graph *model.Graph, statements []ast.Statement) relationChanges {
 	c := relationChanges{
 		replaced: map[ident.Name]string{}, origins: map[ident.Name]ident.Name{},
-		dropped: map[ident.Name]bool{}, touched: map[ident.Name]bool{},
+		dropped: map[ident.Name]bool{}, touched: map[ident.Name]bool{}, redefined: map[ident.Name]bool{},
 	}
 	bare := func(name ident.Name) ident.Name { return ast.NameIn(graph.Domain, name) }
 	for _, stmt := range statements {
@@ -93,6 +96,9 @@ func (c relationChanges) drop(kind ident.Kind, name ident.Name) {
 func (c relationChanges) alter(stmt *ast.Alter, name, newName ident.Name) {
 	origin := c.origin(name)
 	c.touched[origin] = true
+	if ast.Redefines(stmt) && origin != createdTable && !ddl.IsStaged(origin) {
+		c.redefined[origin] = true
+	}
 	if slices.ContainsFunc(stmt.Ops, func(op ast.AlterOp) bool { return op.Verb == ast.RefreshColumns }) {
 		c.replace(name, "the new columns of "+stmt.Kind.String())
 	}

@@ -46,7 +46,7 @@ func (s *session) findSequence(ctx context.Context, name, column string, private
 		if err := draft.CheckReplaceable(part.Table); err != nil {
 			return write.Sequence{}, err
 		}
-		if err := s.rewriteTable(ctx, draft.NewRewrite(part.Table)); err != nil {
+		if err := s.copyTable(ctx, draft.NewRewrite(part.Table)); err != nil {
 			return write.Sequence{}, err
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/nervix-go/nervix/host/control"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
 	"github.com/nervix-go/nervix/host/nspl/print"
@@ -81,15 +82,25 @@ func (s *session) stageTable(ctx context.Context, draft *ddl.Draft, table *ast.C
 	if err := s.requeue(ctx, queued); err != nil {
 		return err
 	}
-	err := s.rewriteTable(ctx, draft.NewRewrite(table))
+	err := s.copyTable(ctx, draft.NewRewrite(table))
 	if err != nil && !s.options.Postgres { // the transaction continues, so no half of the swap may stay queued
 		return cmp.Or(s.requeue(ctx, queued), err)
 	}
 	return err
 }
 
-// rewriteTable stages and fills a new table, and queues the swap. The commit fails if others have since
-// written to the old table, which the fence finds, or have changed its definition or its readers.
+// copyTable is rewriteTable for a copy that keeps all rows. So it does not matter what others have written since the
+// transaction first read the table.
+func (s *session) copyTable(ctx context.Context, r *ddl.Rewrite) error {
+	if r.Source != nil && s.translatesNames() {
+		s.txn.reads = s.txn.reads.WithoutUncopied(r.Source.DefName())
+	}
+	return s.rewriteTable(ctx, r)
+}
+
+// rewriteTable stages a new table, queues the swap, and fills the table. The commit fails if others have since
+// changed the definition or the readers of the old table. In PostgreSQL's dialect its writers wait. Otherwise they
+// fail the commit too, through the fence.
 func (s *session) rewriteTable(ctx context.Context, r *ddl.Rewrite) error {
 	s.txn.expect(r.Preconditions)
 	suffix := ""
@@ -97,16 +108,23 @@ func (s *session) rewriteTable(ctx context.Context, r *ddl.Rewrite) error {
 		suffix = ast.AlteredSuffix
 	}
 	staged, err := s.createStaged(ctx, *r.Table(), suffix)
+	if err == nil {
+		err = s.queueAll(ctx, r.Swap(staged))
+	}
 	if err == nil && r.Source != nil {
 		err = s.copyRows(ctx, r, staged)
 	}
-	for _, text := range r.Swap(staged) {
-		if err == nil {
-			_, err = s.queue(ctx, text)
-		}
-	}
 	if err != nil {
 		return unlocated(err)
+	}
+	return nil
+}
+
+func (s *session) queueAll(ctx context.Context, texts []string) error {
+	for _, text := range texts {
+		if _, err := s.queue(ctx, text); err != nil {
+			return err
+		}
 	}
 	return nil
 }
@@ -120,9 +138,15 @@ func (s *session) copyRows(ctx context.Context, r *ddl.Rewrite, staged ident.Nam
 	// The rewrite was planned for the columns that the source had before the new table was created.
 	source := write.SameTable(at.graph, r.Source)
 	target := ast.AsWritableTable(at.graph.Catalog().Relation(staged))
-	if target == nil || source == nil || source.DefName() != r.Source.DefName() || len(source.Columns) != len(r.Source.Columns) {
+	if target == nil || source == nil || source.DefName() != r.Source.DefName() ||
+		model.LoggedTableOf(source) != model.LoggedTableOf(r.Source) {
 		return query.NewError(fault.QueryInterrupted, "another transaction has changed TABLE "+string(r.Source.DefName()),
 			"run the transaction again")
+	}
+	if s.translatesNames() {
+		if err := s.lockTable(ctx, at.domain, source); err != nil {
+			return err
+		}
 	}
 	if _, err := s.writeCommitted(ctx, at, r.Copy(staged)); err != nil {
 		return err

@@ -18,9 +18,8 @@ import (
 	"github.com/nervix-go/nervix/host/query/ddl"
 )
 
-// rewriteAttempts is how often an ALTER TABLE outside a transaction copies its table. A lost attempt
-// reserves the table for the next.
-const rewriteAttempts = 3
+// alterAttempts is how often an ALTER TABLE outside a transaction runs, if others change the definitions meanwhile.
+const alterAttempts = 3
 
 // cutPersistence replaces TEMPORARY or UNLOGGED in CREATE TABLE or VIEW with spaces.
 func cutPersistence(text string) (_ string, temporary bool) {
@@ -113,7 +112,7 @@ func (s *session) checkAddedColumns(draft *ddl.Draft, alter *ast.Alter) error {
 	return draft.NewRewrite(table).Apply(change)
 }
 
-// caseVariantChange returns an ALTER as a change that copies its table, if it adds a column whose name differs from
+// caseVariantChange returns an ALTER as a change that the session executes, if it adds a column whose name differs from
 // that of another only in case. The stored fields of such columns depend on both names. Otherwise it returns nil.
 func caseVariantChange(names ddl.Names, stmt ast.Statement, text string) *ast.ChangeTable {
 	alter, ok := stmt.(*ast.Alter)
@@ -163,16 +162,19 @@ func (s *session) changeTable(ctx context.Context, c *ast.ChangeTable, last bool
 		return s.queueTableChange(ctx, c)
 	}
 	for attempt := 1; ; attempt++ {
-		if err := s.queueTableChange(ctx, c); err != nil {
-			return err
+		err := s.queueTableChange(ctx, c)
+		if err == nil {
+			err = s.commit(ctx)
+		} else if isSerializationFailure(err) {
+			s.rollback()
 		}
-		if err := s.commit(ctx); err == nil || !isSerializationFailure(err) || attempt == rewriteAttempts {
+		if err == nil || !isSerializationFailure(err) || attempt == alterAttempts {
 			return err
 		}
 	}
 }
 
-// queueTableChange replaces a table with a changed copy. After an error, the transaction must roll back.
+// queueTableChange changes a table in place, or else replaces it with a copy. After an error, the transaction must roll back.
 func (s *session) queueTableChange(ctx context.Context, c *ast.ChangeTable) error {
 	draft, err := s.completeDraft(ctx)
 	if err != nil {
@@ -207,14 +209,20 @@ func (s *session) queueTableChange(ctx context.Context, c *ast.ChangeTable) erro
 	if !rewrite.Changed() {
 		return nil
 	}
-	err = cmp.Or(draft.CheckReplaceable(table), s.checkWritable(), draft.CheckUnused(table, changedNames(c.Changes)))
-	if err != nil {
+	if err := cmp.Or(s.checkWritable(), draft.CheckUnused(table, changedNames(c.Changes))); err != nil {
 		return err
 	}
 
-	// Only the draft after the swap shows whether the views still compile to the same columns.
+	// Only the draft after the change shows whether the views still compile to the same columns.
 	before := draft.Catalog
-	if err := s.rewriteTable(ctx, rewrite); err != nil {
+	inPlace, err := s.redefineTable(ctx, draft, rewrite)
+	if err == nil && !inPlace {
+		err = draft.CheckReplaceable(table)
+	}
+	if err == nil && !inPlace {
+		err = s.copyTable(ctx, rewrite)
+	}
+	if err != nil {
 		return err
 	}
 	draft, err = s.currentDraft(ctx, ident.RightWrite)

@@ -80,6 +80,10 @@ type transaction struct {
 	// queueClass is that of queued[:classified].
 	queueClass queueClass
 	classified int
+	// redefined has a read for each change of a table in place. Its epoch is that of the scan, if there was one.
+	redefined write.Reads
+	// lockRenewals has a function for each table lock that ends its renewal; see lockTable.
+	lockRenewals []func()
 	// owner lists a native transaction as a session while it has staged tables, so that CleanUp keeps them.
 	owner *activity.Session
 	// staged counts the tables that the transaction has tried to stage, and so may leave behind.
@@ -109,6 +113,7 @@ type savepoint struct {
 	settings         *settings
 	writes           write.Transaction
 	queued, declared int
+	redefined        write.Reads
 	// preconditions is the length of that list.
 	preconditions  int
 	audited        int // the length of pendingEvents.events
@@ -282,6 +287,7 @@ func (s *session) rollback() {
 
 // startNext replaces a transaction that has ended.
 func (s *session) startNext() {
+	s.txn.stopRenewingLocks()
 	s.txn.snapshot.release()
 	s.txn.writes.Discard()
 	s.txn.savepointMemory.Close()
@@ -333,6 +339,7 @@ func (s *session) addSavepoint(ctx context.Context, name string) error {
 		name: name, settings: s.settings, writes: t.writes.Savepoint(), queued: len(t.queued), declared: s.declared,
 		number: s.lastSavepoint, writeSavepoint: t.writeSavepoint, early: len(t.early),
 		preconditions: len(t.preconditions), audited: len(t.audited.events), totalBytes: totalBytes,
+		redefined: slices.Clip(t.redefined),
 	})
 	return nil
 }
@@ -386,6 +393,7 @@ func (s *session) rollbackTo(ctx context.Context, name string) (int, error) {
 	defer t.audited.rollBack(s.config.Audit, p.audited)
 	t.writes.RollBackTo(p.writes)
 	t.writeSavepoint, t.preconditions = p.writeSavepoint, t.preconditions[:p.preconditions]
+	t.redefined = p.redefined
 	s.useSettings(p.settings)
 	s.closeCursors(p.declared)
 	if err := s.restoreDefinitions(ctx, &t.savepoints[i]); err != nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
 	"github.com/nervix-go/nervix/host/flow/epoch"
+	"github.com/nervix-go/nervix/host/operator/keyedtable"
 	"github.com/nervix-go/nervix/host/operator/stateful"
 	"github.com/nervix-go/nervix/host/operator/versioned"
 	"github.com/nervix-go/nervix/host/storage/keyed/rowcodec"
@@ -64,6 +65,7 @@ type pageBuilder struct {
 	relation   *relation
 	projection *projection
 	decode     versioned.EntryDecoder
+	entries    keyedtable.EntryReader
 	fields     *rowcodec.Fields
 	history    versioned.History
 	scratch    []byte
@@ -99,6 +101,7 @@ func newPageBuilder(r *relation, p *projection, state pageState) *pageBuilder {
 	if !ok {
 		b = &pageBuilder{
 			relation: r, projection: p, decode: r.newDecoder(), fields: rowcodec.NewFields(r.Schema.Arrow()),
+			entries: keyedtable.NewEntryReader(r.Table),
 		}
 	}
 	b.pageState = state

@@ -245,7 +245,8 @@ func (ps *Points) localNextValue(ctx context.Context, q sequenceID) (answer next
 	}
 	defer state.Close()
 	sequence := writelog.SequenceChange{
-		Table: model.LoggedTableOf(table).ID, Column: q.Column, Start: table.Columns[q.Column].Identity.Start,
+		Table: model.LoggedTableOf(table).ID, Column: table.ColumnNumber(q.Column),
+		Start: table.Columns[q.Column].Identity.Start,
 	}
 	err = state.View(ctx, 0, 0, func(state keyed.State) { answer.Next, answer.Known = writelog.StoredNext(state, sequence) })
 	return answer, err

@@ -4,6 +4,7 @@ package store
 
 import (
 	"slices"
+	"strconv"
 	"sync"
 
 	"github.com/nervix-go/nervix/host/expr"
@@ -61,11 +62,14 @@ func newRelation(graph *model.Graph, stored *model.StoredRelation) *relation {
 	isSensitive := func(field int) bool { return stored.Schema.Field(field).Sensitive }
 	r.sensitiveKey = slices.ContainsFunc(stored.Key, isSensitive)
 	r.hiddenKey = table.HasHiddenKey() || table.MirrorsKeyless() || r.sensitiveKey
+	if layouts := stored.Table.Layouts; layouts != nil && layouts.Current > 0 {
+		r.contract += " layout " + strconv.Itoa(layouts.Current) // a column may have been dropped and added again
+	}
 	if stored.Table.Changes == nil {
 		r.keyFields = slices.Sorted(slices.Values(stored.Key))
 	}
 	for _, index := range stored.Indexes {
-		r.indexes = append(r.indexes, versioned.NewIndex(index.Fields))
+		r.indexes = append(r.indexes, versioned.NewIndex(index.Fields, stored.Table.Layouts))
 		r.sensitiveIndex = r.sensitiveIndex || slices.ContainsFunc(index.Fields, isSensitive)
 	}
 	r.branchKeys = sync.OnceValue(func() []batch.Group { return groupBranches(stored.Table.Branch) })

@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
-	"github.com/nervix-go/nervix/host/operator/keyedtable"
 	"github.com/nervix-go/nervix/host/operator/stateful"
 	"github.com/nervix-go/nervix/host/operator/versioned"
 	"github.com/nervix-go/nervix/host/storage/keyed"
@@ -18,7 +17,7 @@ import (
 // rowAt returns the row of an entry in the epoch that is read.
 func (l *localRead) rowAt(state keyed.State, b keyed.Branch, key, value []byte) versioned.Version {
 	if l.relation.Table.Changes != nil { // this is faster than the decoder
-		row, err := keyedtable.RowAt(value, l.epoch, &l.history)
+		row, err := l.entries.RowAt(value, l.epoch, &l.history)
 		l.check(err)
 		return versioned.Version{Row: row, Copies: int64(min(len(row), 1))}
 	}

@@ -3,6 +3,7 @@
 package write
 
 import (
+	"cmp"
 	"hash/fnv"
 	"slices"
 	"time"
@@ -20,9 +21,9 @@ import (
 // maxMigrationReserve limits how long writers wait for a failed migration that may never be repeated.
 const maxMigrationReserve = 10 * time.Second
 
-// A Fence lists the writable tables that a transaction has read and is about to drop or rename. A commit
-// with it fails if one of them was written since. Otherwise they take no writes until the holder has
-// ended. The zero value is empty.
+// A Fence lists the writable tables that a transaction has read and is about to drop, rename or redefine.
+// A commit with it fails if one of them was written since. Otherwise they take no writes until the holder
+// has ended. The zero value is empty.
 type Fence struct {
 	holder ident.Reference
 	reads  Reads
@@ -69,7 +70,7 @@ func (f Fence) addTo(request *writelog.Transaction, d *registry.Domain) error {
 			i = len(request.Tables)
 			request.Tables = append(request.Tables, writelog.TableWrites{Table: logged, Name: r.Name()})
 		}
-		request.Tables[i].Copied = r.epoch
+		request.Tables[i].Copied = min(r.epoch, cmp.Or(request.Tables[i].Copied, r.epoch))
 
 		hash := fnv.New64a()
 		_, _ = hash.Write([]byte(logged.ID)) // it never fails

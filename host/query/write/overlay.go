@@ -38,7 +38,7 @@ func (tx *Transaction) Overlay(
 	written := make(map[ident.Name]buffer, len(tx.buffers))
 	for _, b := range tx.buffers {
 		def := tx.current(d, graph, b.table)
-		if def == nil || len(def.Columns) != b.table.Columns {
+		if def == nil || len(def.Columns) != b.table.Columns || def.Revision() != b.table.Revision {
 			return nil, errTableChanged(b.table.name())
 		}
 		written[def.DefName()] = b

@@ -150,6 +150,16 @@ func newRead(d *registry.Domain, def ast.Definition, snapshot query.Snapshot) Re
 	return Read{definition: def, domain: d, epoch: snapshot.Epoch(def.DefName()), at: osclock.Mono()}
 }
 
+// ReadAt returns the read of a writable table at an epoch. With writelog.AnyEpoch, its Fence only keeps writers out.
+func ReadAt(d *registry.Domain, table *ast.CreateTable, n epoch.Number) Read {
+	return Read{definition: table, domain: d, epoch: n, at: osclock.Mono()}
+}
+
+// WithoutUncopied returns the reads without that of a table, unless its rows may be in another one.
+func (reads Reads) WithoutUncopied(table ident.Name) Reads {
+	return slices.DeleteFunc(slices.Clone(reads), func(r Read) bool { return r.Name() == table && !r.copied && !r.mayBeCopied })
+}
+
 // With returns the reads with a later one. The first read of a name is the one that can conflict.
 func (reads Reads) With(later Read) Reads {
 	i := slices.IndexFunc(reads, func(r Read) bool { return r.Name() == later.Name() })

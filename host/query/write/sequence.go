@@ -35,12 +35,13 @@ func (q Sequence) Identity() *ast.Identity { return q.Table.Columns[q.Column].Id
 
 // id identifies the sequence in its cluster.
 func (q Sequence) id() string {
-	return fmt.Sprint(q.Domain.Created, " ", model.LoggedTableOf(q.Table).ID, " ", q.Column)
+	return fmt.Sprint(q.Domain.Created, " ", model.LoggedTableOf(q.Table).ID, " ", q.Table.ColumnNumber(q.Column))
 }
 
 func (q Sequence) unchanged() writelog.SequenceChange {
 	return writelog.SequenceChange{
-		Table: model.LoggedTableOf(q.Table).ID, Name: q.Table.DefName(), Column: q.Column, Start: q.Identity().Start,
+		Table: model.LoggedTableOf(q.Table).ID, Name: q.Table.DefName(), Column: q.Table.ColumnNumber(q.Column),
+		Start: q.Identity().Start,
 	}
 }
 
@@ -103,7 +104,7 @@ func (tx *Transaction) changeSequence(ctx context.Context, q Sequence, change wr
 // restartOf returns the index of the last restart of a sequence in tx.restarted, or -1.
 func (tx *Transaction) restartOf(q Sequence) int {
 	for i, own := range slices.Backward(tx.restarted) {
-		if own.Table == model.LoggedTableOf(q.Table).ID && own.Column == q.Column {
+		if own.Table == model.LoggedTableOf(q.Table).ID && own.Column == q.Table.ColumnNumber(q.Column) {
 			return i
 		}
 	}

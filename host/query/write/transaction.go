@@ -225,6 +225,9 @@ func (tx *Transaction) FollowDefinitions(d *registry.Domain, graph *model.Graph)
 		if def == nil {
 			continue
 		}
+		if def.Revision() != b.table.Revision {
+			return errTableChanged(b.table.name())
+		}
 		converted, err := b.convert(findTable(graph, def.DefName()))
 		if err != nil {
 			return err

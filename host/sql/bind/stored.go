@@ -217,6 +217,11 @@ func (b *Binder) tableRelay(t *ast.CreateTable) (relay *storedRelay) {
 		relay = b.addRecompiledRelay(t, bound.Fields, bound.Layout())
 	}
 	relay.Table = t
+	if b.env.AdHoc == nil {
+		for _, i := range t.FormerlyNullable() {
+			relay.columns[i].Type.Optional, relay.Fields[i].Stored.Optional = true, true
+		}
+	}
 	var names []binding
 	for _, f := range relay.columns {
 		names = append(names, binding{name: f.SQLName()})

@@ -39,9 +39,13 @@ func (g *generator) keyedTable(t *plan.Table) {
 	}
 	integer := plan.TypeOf(types.I64)
 	weights := []plan.Field{{Name: ast.ReadersField, Type: integer}, {Name: ast.WeightField, Type: integer}}
+	weighted := slices.Concat(t.Fields, weights)
+	for _, i := range t.Definition.FormerlyNullable() {
+		weighted[i].Type.Optional = true
+	}
 	def.Routes = []ast.Route{
 		g.copyRoute(g.name, "", slices.Concat([]plan.Field{opField}, t.Fields)),
-		g.copyRoute(g.name+ast.WeightedSuffix, "", slices.Concat(t.Fields, weights)),
+		g.copyRoute(g.name+ast.WeightedSuffix, "", weighted),
 	}
 	g.processor(g.name+ast.RowsSuffix, ident.KindResultTable, def)
 	if !t.Definition.Captured() && !t.Definition.Writable {

@@ -68,30 +68,22 @@ func TestLockTimeoutCoversADrain(t *testing.T) {
 	pgclient.Connect(t, pgclient.URL(restarted, "shop")).Expect("SELECT count(*) FROM t", fmt.Sprint(inserted))
 }
 
-// TestDeadlockOfMigrations commits two transactions at once. One copies a table, which keeps writers out until its
-// definitions are committed. The other writes to that table, and keeps definitions out until its writes are committed.
+// TestDeadlockOfMigrations has two transactions that would wait for each other. One copies a table, which keeps writers out
+// until its definitions are committed. The other writes to that table, and keeps definitions out until its writes are.
 func TestDeadlockOfMigrations(t *testing.T) {
 	t.Parallel()
 	node := nodes.Start(t, nodes.Options{})
 	copier := createDatabase(t, node, "shop", "postgres")
-	writer := pgclient.Connect(t, pgclient.URL(node, "shop"))
-	round := 0
-	nodes.Eventually(t, "the transactions deadlock", func() bool {
-		round++
-		copier.Run(fmt.Sprintf("CREATE TABLE t%d (id int PRIMARY KEY, note text)", round))
-		copier.Run(fmt.Sprintf("BEGIN; ALTER TABLE t%d DROP note", round))
-		writer.Run(fmt.Sprintf("BEGIN; INSERT INTO t%d VALUES (1); CREATE TABLE u%[1]d (id int)", round))
-		writing, copying := start(writer, "COMMIT"), start(copier, "COMMIT")
-		written, copied := <-writing, <-copying
+	other := pgclient.Connect(t, pgclient.URL(node, "shop"))
+	copier.Run("CREATE TABLE t (id int PRIMARY KEY, n int); CREATE TABLE second (n int)")
+	copier.Run("BEGIN; ALTER TABLE t ALTER n TYPE bigint")
+	other.ExpectError("BEGIN; INSERT INTO t VALUES (1); CREATE TABLE u (id int); COMMIT", "40P01")
 
-		// Whichever wins, the other changes nothing.
-		rows := map[[2]string]string{{"40P01", ""}: "0", {"40001", ""}: "0", {"", "40001"}: "1"}[[2]string{written, copied}]
-		if rows == "" {
-			t.Fatalf("the writer got %q, and the copier %q", written, copied)
-		}
-		copier.Expect(fmt.Sprintf("SELECT count(*) FROM t%d", round), rows)
-		copier.Expect(fmt.Sprintf("SELECT count(*) FROM pg_tables WHERE tablename = 'u%d'", round), rows)
-		return written == "40P01"
-	})
-	t.Log("rounds:", round)
+	// A transaction that has locked one table does not wait for another.
+	other.Run("BEGIN; ALTER TABLE second ALTER n SET NOT NULL")
+	other.ExpectError("ALTER TABLE t ALTER n SET NOT NULL", "40P01")
+	other.Run("ROLLBACK")
+	copier.Run("COMMIT")
+	copier.Expect("SELECT count(*) FROM t", "0")
+	copier.Expect("SELECT count(*) FROM pg_tables WHERE tablename = 'u'", "0")
 }

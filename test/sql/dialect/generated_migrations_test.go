@@ -18,6 +18,9 @@ var (
 	migrationForms = []string{
 		"ALTER TABLE t ADD c# int",
 		"ALTER TABLE t ADD c# int DEFAULT # CHECK (n < 9#)",
+		"ALTER TABLE t ADD c# int NOT NULL DEFAULT #",
+		"ALTER TABLE t ALTER c# SET NOT NULL",
+		"ALTER TABLE t ALTER c# DROP NOT NULL",
 		"ALTER TABLE t DROP c#",
 		"ALTER TABLE t RENAME c# TO c#",
 		"ALTER TABLE t ALTER n SET DEFAULT #",
@@ -61,7 +64,7 @@ var observations = []string{
 
 // An interleaving runs a transaction in one session of ours, and single statements in another meanwhile.
 //
-// PostgreSQL would make those wait for its locks. So it gets them at once, and gets the transaction when that
+// PostgreSQL would make more of those wait for its locks. So it gets them at once, and gets the transaction when that
 // has committed here. This is the only order that fits what both sessions have seen. Changes of sequences
 // are never rolled back, so it gets them at once from both sessions.
 type interleaving struct {
@@ -150,7 +153,7 @@ func (x *interleaving) round() bool {
 				x.compare(x.open, x.draw(sequenceForms))
 			}
 		case 2, 3:
-			succeeded := x.compare(x.ours, x.draw(migrationForms, migrationForms, writeForms, outsideForms))
+			succeeded := x.compareUnlessLocked(x.draw(migrationForms, migrationForms, writeForms, outsideForms))
 			disturbed = disturbed || succeeded
 		}
 	}
@@ -199,6 +202,20 @@ func (x *interleaving) compare(conn *pgclient.Conn, sql string) bool {
 		x.history = append(x.history, "second: "+sql)
 	}
 	got := ask(x.t, conn, sql)
+	x.check(sql, got, ask(x.t, x.theirs, sql))
+	return got.err == nil
+}
+
+// compareUnlessLocked is compare for a statement of the second session that may wait for the open transaction.
+func (x *interleaving) compareUnlessLocked(sql string) bool {
+	x.history = append(x.history, "second: "+sql)
+	x.ours.Run("SET lock_timeout = 20")
+	got := ask(x.t, x.ours, sql)
+	x.ours.Run("RESET lock_timeout")
+	if pgclient.State(got.err) == lockTimedOut {
+		x.compare(x.ours, x.draw([]string{"SELECT setval('t_id_seq', @000)"})) // it may have taken a number
+		return false
+	}
 	x.check(sql, got, ask(x.t, x.theirs, sql))
 	return got.err == nil
 }

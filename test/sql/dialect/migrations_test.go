@@ -54,8 +54,9 @@ func testUncommittedConstraints(t *testing.T, first, second *pgclient.Conn) {
 	second.Run("PREPARE add (int) AS INSERT INTO t (id) VALUES ($1) RETURNING n")
 	first.Run(`BEGIN; SAVEPOINT before; ALTER TABLE t DROP CONSTRAINT low, ADD CHECK (n >= -9), ALTER n SET DEFAULT 99`)
 	first.Expect("INSERT INTO t (id) VALUES (1) RETURNING n", "99")
-	second.Expect("EXECUTE add (2)", "10")
+	second.Expect("BEGIN; EXECUTE add (2)", "10") // a commit would wait for the migration
 	second.ExpectError("INSERT INTO t VALUES (3, -5)", "23514")
+	second.Run("ROLLBACK")
 	first.Expect("ROLLBACK TO before; INSERT INTO t (id) VALUES (4) RETURNING n", "10")
 	first.ExpectError("INSERT INTO t VALUES (5, -5)", "23514")
 	first.Run("ROLLBACK")
@@ -69,7 +70,7 @@ func testUncommittedConstraints(t *testing.T, first, second *pgclient.Conn) {
 func testCommitKeepsOtherChanges(t *testing.T, first, second *pgclient.Conn) {
 	first.Run(`CREATE TABLE t (id int PRIMARY KEY, n int); CREATE TABLE versions (n int); CREATE INDEX old ON t (n);
 		CREATE VIEW v AS SELECT * FROM t; CREATE SCHEMA crm`)
-	const copies = "ALTER TABLE t ALTER n SET DEFAULT 1"
+	const copies = "ALTER TABLE t ALTER n TYPE int"
 	const definitions = "LIST TABLES WITH DEFINITIONS; LIST VIEWS WITH DEFINITIONS; LIST INDEXES; LIST EMITTERS"
 	for _, c := range []struct{ open, meanwhile, state string }{
 		{"ALTER TABLE t ADD c int DEFAULT 1", "CREATE OR REPLACE VIEW v AS SELECT * FROM t WHERE n > 0", "40001"},
@@ -167,7 +168,7 @@ func testCompatibleChangesCommit(t *testing.T, first, second *pgclient.Conn) {
 
 func testTemporaryViewsOfOthers(_ *testing.T, first, second *pgclient.Conn) {
 	first.Run("CREATE TABLE t (a int); INSERT INTO t VALUES (1)")
-	for i, column := range []string{"b int", "c int DEFAULT 3"} { // the default makes it copy the table
+	for i, column := range []string{"b int", "c int DEFAULT 3", "d serial"} {
 		first.Run(fmt.Sprintf("CREATE TEMP VIEW v%d AS SELECT * FROM t", i))
 		want := first.Run(fmt.Sprint("SELECT * FROM v", i))
 		second.Run("ALTER TABLE t ADD " + column)
@@ -215,7 +216,7 @@ func testSequencesDuringCommits(t *testing.T, first, second *pgclient.Conn) {
 	migrations.Go(func() {
 		defer close(done)
 		for i := range soak.Count(5, 200) {
-			if _, err := first.Try(fmt.Sprint("ALTER TABLE t ALTER n SET DEFAULT ", i)); err != nil {
+			if _, err := first.Try(fmt.Sprint("ALTER TABLE t ALTER n TYPE int USING ", i)); err != nil {
 				t.Error(err)
 			}
 		}

@@ -42,7 +42,7 @@ func TestConcurrentTransactions(t *testing.T) {
 		{lock, "UPDATE t SET n = 1 WHERE id = 1", "40001"},
 		{lock, "BEGIN; " + lock + "; COMMIT", "40001"},
 		{lock, "UPDATE t SET n = 2 WHERE id = 2", ""},
-		{"ALTER TABLE t DROP n", "INSERT INTO t (n) VALUES (4)", "40001"},
+		{"ALTER TABLE t ADD seen boolean NOT NULL DEFAULT false", "INSERT INTO t (n) VALUES (4)", ""},
 		{"ALTER TABLE t ALTER n TYPE bigint", "SELECT * FROM t", ""},
 	} {
 		first.Run("BEGIN; " + c.open)

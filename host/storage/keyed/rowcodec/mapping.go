@@ -4,6 +4,7 @@ package rowcodec
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
 )
@@ -118,7 +119,8 @@ func (m *Mapping) Append(dst, row []byte) ([]byte, error) {
 	if len(row) < bitmap {
 		return nil, ErrMalformed
 	}
-	values := make([][]byte, len(m.Columns)) // nil for null
+	values := make([][]byte, 0, 24)                               // so that most rows need no allocation
+	values = slices.Grow(values, len(m.Columns))[:len(m.Columns)] // nil for null
 	rest := row[bitmap:]
 	for i := range m.Columns {
 		if row[i/8]>>(i%8)&1 != 0 {
