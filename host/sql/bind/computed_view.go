@@ -104,7 +104,9 @@ func schemaOf(name ident.Name, columns []plan.Field) *types.Schema {
 func (b *Binder) ComputedView(v *ast.CreateView) *plan.Query {
 	b.viewName = v.DefName()
 	b.inlinedViews++
-	return b.result(b.query(withOneRound(v.StoredQuery()), enclosing{}), false)
+	q := b.result(b.query(withOneRound(v.StoredQuery()), enclosing{}), false)
+	b.compareLikeSources(q, 0)
+	return q
 }
 
 // withOneRound replaces each recursion of q with its first round, which has the same columns and inputs:
