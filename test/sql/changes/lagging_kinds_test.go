@@ -57,9 +57,11 @@ func TestViewsOfWideRowsLag(t *testing.T) {
 		"SELECT o.id, md5((o.id * 30 + d.id)::TEXT) AS digest FROM orders o, documents d": 2000,
 	} {
 		f.Script("CREATE MATERIALIZED VIEW narrow AS "+query,
-			"CREATE MATERIALIZED VIEW wide AS SELECT id, repeat(digest, 1000) AS body FROM narrow", "SELECT * FROM wide",
+			"CREATE MATERIALIZED VIEW wide AS SELECT id, repeat(digest, 4000) AS body FROM narrow", "SELECT * FROM wide",
 			fmt.Sprintf("INSERT INTO orders SELECT i FROM range(%d) r(i)", orders))
-		nodes.Equal(t, f.view("(SELECT status FROM nervix.relations WHERE name = 'wide')"), "status=lagging")
+		nodes.Eventually(t, "the wide view lags", func() bool { // it never does if the commit has waited for it
+			return f.view("(SELECT status FROM nervix.relations WHERE name = 'wide')") == "status=lagging"
+		})
 		f.Script("DROP VIEW narrow CASCADE", "DELETE FROM orders")
 	}
 }
