@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/nervix-go/nervix/client"
 	"github.com/nervix-go/nervix/test/kit/nodes"
 )
 
@@ -25,18 +26,18 @@ func TestConnectorDiesBelowALivingHost(t *testing.T) {
 	for k := range kills {
 		at := int64((k + 1) * lines / (kills + 2))
 		nodes.Eventually(t, "the position passes the place of the kill", func() bool { return s.Ingestor("feed").Position.Line >= at })
-		status, err := s.Status(t.Context())
-		if err != nil || len(status.Connectors) != 1 || status.Connectors[0].State != "running" {
-			t.Fatalf("status before kill %d: %+v %v", k, status, err)
+		listed := fileConnectors(t, s)
+		if len(listed) != 1 || listed[0].State != "running" {
+			t.Fatalf("status before kill %d: %+v", k, listed)
 		}
-		pid := int(status.Connectors[0].PID)
+		pid := int(listed[0].PID)
 		if live := nodes.ConnectorsOf(n.PID()); !slices.Equal(live, []int{pid}) {
 			t.Fatalf("status names connector %d, the host has %v", pid, live)
 		}
 		_ = syscall.Kill(pid, syscall.SIGKILL)
 		nodes.Eventually(t, "another connector is ready", func() bool {
-			status, err := s.Status(t.Context())
-			return err == nil && status.Connectors[0].State == "running" && status.Connectors[0].Restarts == uint64(k+1)
+			c := fileConnectors(t, s)[0]
+			return c.State == "running" && c.Restarts == uint64(k+1)
 		})
 	}
 	if i := s.Finish("feed"); i.Rejected != 0 {
@@ -91,16 +92,23 @@ func TestDomainsShareAConnectorProcessOnlyBeyondTheLimit(t *testing.T) {
 				"CREATE RELAY r SCHEMA item UNBRANCHED;",
 				"CREATE INGESTOR feed FROM FILE 'in.ndjson' FOLLOW DECODE JSON TO r;", "START;")
 		}
-		status, err := s.Status(t.Context())
-		nodes.NoError(t, err)
+		listed := fileConnectors(t, s)
 		var domains []string
-		for _, c := range status.Connectors {
+		for _, c := range listed {
 			domains = append(domains, c.Domain)
 			nodes.Contains(t, n.Get("/metrics"), `nervix_connector_memory_bytes{domain="`+c.Domain+`",kind="file",node="n1"}`)
 		}
 		if !slices.Equal(domains, want) || len(nodes.ConnectorsOf(n.PID())) != len(want) {
-			t.Errorf("with a limit of %s: %+v", limit, status.Connectors)
+			t.Errorf("with a limit of %s: %+v", limit, listed)
 		}
 		n.Stop()
 	}
+}
+
+// fileConnectors returns what the node's status lists for the kind file.
+func fileConnectors(t *testing.T, s *nodes.Session) []client.Connector {
+	t.Helper()
+	status, err := s.Status(t.Context())
+	nodes.NoError(t, err)
+	return slices.DeleteFunc(status.Connectors, func(c client.Connector) bool { return c.Kind != "file" })
 }

@@ -172,12 +172,11 @@ func (r *rampage) killHostAtAFullDisk() {
 
 func (r *rampage) restarts() uint64 {
 	r.t.Helper()
-	ctx := r.t.Context()
-	s, err := r.session.Status(ctx)
-	if err != nil || len(s.Connectors) != 1 {
-		r.t.Fatalf("status: %v %v", s, err)
+	listed := fileConnectors(r.t, r.session)
+	if len(listed) != 1 {
+		r.t.Fatalf("status: %v", listed)
 	}
-	return s.Connectors[0].Restarts
+	return listed[0].Restarts
 }
 
 // killHost kills the host. With look, what it left is read before the next one starts; else the next one starts at once, beside whatever
