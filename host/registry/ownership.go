@@ -149,7 +149,7 @@ func (s *State) ReplicasWanted() int {
 	return voters / 2
 }
 
-// ReplicaCounts says how many replicas the shards of a domain have besides their owners.
+// ReplicaCounts has the numbers of replicas that the shards of a domain have besides their owners.
 //
 // With three voters and REPLICAS 2, Required is 1 and Wanted is 2. Every node then has the state.
 // If one is lost, its replica is removed until it returns, so that writes continue.

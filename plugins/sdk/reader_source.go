@@ -77,6 +77,7 @@ func (s *readerSource) Open(ctx context.Context, r SourceRequest) (SourceOpened,
 	s.request, s.queue = r, newChunkQueue()
 	s.next, s.acknowledged, s.inSnapshot = last.rows, rows, last.inSnapshot
 
+	// The reader continues from the last checkpoint. Its goroutine runs only once s.start is called.
 	out := &Output{
 		queue: s.queue, request: &s.request, cursor: bytes.Clone(last.cursor),
 		inSnapshot: last.inSnapshot, checkpointInSnapshot: last.inSnapshot,
@@ -96,6 +97,7 @@ func (s *readerSource) Open(ctx context.Context, r SourceRequest) (SourceOpened,
 		})
 	})
 
+	// Report where both partitions resume. One without a position starts at its beginning.
 	partitions := []Partition{{Number: rowPartition, Name: "rows"}, {Number: checkpointPartition}}
 	if rows > 0 {
 		partitions[0].Position = appendRowPosition(nil, rows)

@@ -49,7 +49,7 @@ const (
 	Delivery State = "exactly-once guarantee"
 )
 
-// Recovery says whether state that ends can be computed again with the same result. Greater values
+// Recovery reports whether state that ends can be computed again with the same result. Greater values
 // are worse.
 type Recovery uint8
 

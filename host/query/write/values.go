@@ -22,7 +22,7 @@ import (
 // A valueList is the plan of the VALUES of an INSERT.
 //
 // Drivers send thousands of rows in one list, so the plan holds no object for each value. It has one byte
-// that tells its kind, and the values of one kind and column wait in a queue. For example:
+// for its kind, and the values of one kind and column wait in a queue. For example:
 //
 //	(1, '{}'::jsonb, $1)        literal   folded   parameter
 //	(2, NULL, now())            literal   null     computed

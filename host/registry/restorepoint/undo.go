@@ -200,7 +200,8 @@ func (u Undo) Notices(point *registry.RestorePoint, past *registry.Domain, now c
 		if ast.IsSQL(other.Kind) {
 			remedy = "UNDROP " + other.String() + " restores it"
 		}
-		list = append(list, registry.Notice{Kind: registry.NoticeCascade, Text: other.String() + " was dropped with it; " + remedy})
+		text := other.String() + " was dropped with it; " + remedy
+		list = append(list, registry.Notice{Kind: registry.NoticeCascade, Text: text})
 	}
 	return list
 }

@@ -20,7 +20,7 @@ type PointID struct {
 // deleted or evicted.
 var ErrNoPoint = errors.New("the restore point is not stored on this node")
 
-// Eviction says when the store may delete a restore point by itself. It does so only if a write would
+// Eviction decides when the store may delete a restore point by itself. It does so only if a write would
 // otherwise be rejected for lack of disk space or inodes. Within one class, the lowest serial goes first.
 // The values are stored.
 type Eviction uint8

@@ -52,7 +52,9 @@ func Reform(ctx context.Context, folder string, o ReformOptions) (self ident.Nod
 			fmt.Sprintf("data directory %s lacks %s; reform another node", dir.Path(), strings.Join(lost, ", ")), nil)
 	}
 	identity := dir.Identity()
-	raft, err := dragon.Open(dragon.Config{Dir: filepath.Join(dir.Path(), "raft"), Cluster: identity.Cluster.String(), Node: identity.Node, Logger: o.Log})
+	raft, err := dragon.Open(dragon.Config{
+		Dir: filepath.Join(dir.Path(), "raft"), Cluster: identity.Cluster.String(), Node: identity.Node, Logger: o.Log,
+	})
 	if err != nil {
 		return 0, 0, err
 	}

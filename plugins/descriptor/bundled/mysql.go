@@ -57,8 +57,9 @@ func mysqlRules() *descriptor.Rules {
 				"write 'mysql://user:password@host:3306/database'; percent-encode the password"),
 		),
 		Source: []rule{{
-			Key: descriptor.TableOption, When: all(set(descriptor.TableOption)), Message: "TABLE needs a SQL table with a PRIMARY KEY",
-			Hint: "write CREATE TABLE name (LIKE SOURCE) FROM MYSQL ...",
+			Key: descriptor.TableOption, When: all(set(descriptor.TableOption)),
+			Message: "TABLE needs a SQL table with a PRIMARY KEY",
+			Hint:    "write CREATE TABLE name (LIKE SOURCE) FROM MYSQL ...",
 		}},
 		Sink: []rule{{
 			Key: "on_conflict", When: all(set("on_conflict"), unset("conflict_columns")),

@@ -183,7 +183,8 @@ func postgresRules() *descriptor.Rules {
 			valid("publication", condition{Pattern: `[^\x00]+`, MaxBytes: 63}, "this is not the name of a publication",
 				"name one publication, in at most 63 bytes"),
 			{
-				Key: descriptor.TableOption, When: all(set(descriptor.TableOption)), Message: "TABLE needs a SQL table with a PRIMARY KEY",
+				Key: descriptor.TableOption, When: all(set(descriptor.TableOption)),
+				Message: "TABLE needs a SQL table with a PRIMARY KEY",
 				Hint: "write CREATE TABLE name (columns, PRIMARY KEY (column)) FROM POSTGRES ...; " +
 					"an ingestor reads all published tables",
 			},
