@@ -154,6 +154,9 @@ func (ld *Leader) pauseFor(
 		}
 	}
 	release, err := ld.members.Quiesce(ctx, change)
+	for fault.CauseOf(err) == operator.StillStarting && ctx.Err() == nil {
+		release, err = ld.members.Quiesce(ctx, change)
+	}
 	if fault.Has(err, fault.DomainBusy) {
 		return nil, drainError{err}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
+	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/registry"
@@ -20,9 +21,11 @@ type fakeRuntime struct {
 	operator.Runtime // scripts prepare no resets
 	pauses           []string
 	failing          string // "open", "stop" or ""
+	starting         int    // the number of pauses that have yet to find the domain starting
 }
 
-// runtimeCommand runs "pauses", which prints the pauses since its last use, and "cannot open|stop".
+// runtimeCommand runs "pauses", which prints the pauses since its last use, "cannot open|stop", and
+// "starting", after which the next three pauses find the domain still starting.
 //
 // req: R-019
 // req: R-021
@@ -33,6 +36,10 @@ func (n *node) runtimeCommand(d *datadriven.TestData) string {
 		n.failing = d.CmdArgs[0].Key
 		return "ok"
 	}
+	if d.Cmd == "starting" {
+		n.starting = 3
+		return "ok"
+	}
 	out := strings.Join(n.pauses, "\n")
 	n.pauses = nil
 	return out
@@ -41,6 +48,11 @@ func (n *node) runtimeCommand(d *datadriven.TestData) string {
 func (n *node) Quiesce(_ context.Context, c operator.Change) (func(), error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	if n.starting > 0 {
+		n.starting--
+		busy := fault.New(fault.DomainBusy, "engine.Quiesce", ident.Ref{}, "it is still starting", nil)
+		return nil, fault.WithCause(busy, operator.StillStarting)
+	}
 	installs := len(n.installs)
 	return func() {
 		n.mu.Lock()

@@ -227,7 +227,7 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 		return s.fault(d)
 	case "refuse-conclusions", "accept": // an execution whose conclusion is refused counts as waiting
 		return s.conclusions(d)
-	case "pauses", "cannot":
+	case "pauses", "cannot", "starting":
 		return s.node.runtimeCommand(d)
 	case "state":
 		return s.state()

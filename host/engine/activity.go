@@ -30,7 +30,7 @@ func (t *topology) activity() runtime.Activity {
 	for _, c := range t.withRole(source) {
 		probes = append(probes, c.activity)
 	}
-	for _, r := range t.relays {
+	for _, r := range t.relays.All() {
 		probes = append(probes, func() runtime.Activity {
 			o := r.Observe()
 			return runtime.Working.If(o.Depth > 0 || o.Waiting > 0)
@@ -61,7 +61,7 @@ func probeAll(probes []func() runtime.Activity, admissions func() uint64) (all r
 // admissions returns the number of batches that all relays have admitted. It also increases whenever
 // rows in REQUIRED WAIT may continue.
 func (t *topology) admissions() (n uint64) {
-	for _, r := range t.relays {
+	for _, r := range t.relays.All() {
 		n += r.Observe().Batches
 	}
 	for _, c := range t.components {

@@ -314,7 +314,7 @@ func (m *member) same(d *registry.Domain, x *execution) {
 	for a := range d.Assignments() {
 		placed = append(placed, a.Key.In(d.Name).String())
 	}
-	for _, r := range x.current().relays {
+	for _, r := range x.current().relays.All() {
 		executed = append(executed, r.Ref().String())
 	}
 	for _, plan := range model.Plans[model.Ingestor](x.current().graph) {

@@ -183,7 +183,7 @@ func TestRandomChangesDeliverEveryRowOnceInOrder(t *testing.T) {
 				err := n.change(level, variedGraph(on))
 				feeder.Wait()
 				n.must(err)
-				if got := x.current().relays[port{relay: "outs"}].Observe().Capacity; (got == 8) != on["capacity"] {
+				if got := x.current().relays.At(port{relay: "outs"}).Observe().Capacity; (got == 8) != on["capacity"] {
 					n.t.Fatalf("seed %d: the relay still has capacity %d", seed, got)
 				}
 			}

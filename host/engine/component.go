@@ -13,6 +13,7 @@ import (
 	"github.com/nervix-go/nervix/host/engine/outline"
 	"github.com/nervix-go/nervix/host/flow/epoch/driver"
 	"github.com/nervix-go/nervix/host/flow/relay/owner"
+	"github.com/nervix-go/nervix/host/kernel/hashtrie"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/observe/describe"
@@ -88,7 +89,7 @@ type component struct {
 	*instance
 	plan *model.Node
 	// outputs leads to each subtask of a relay that the operator writes rows or error records to.
-	outputs map[route]*owner.Producer
+	outputs hashtrie.Map[route, *owner.Producer]
 	// received and sent correspond to plan.Inputs and plan.Routes.
 	received, sent []*edge
 	// idleSample is the last sample of its counters while it is unscheduled, or nil. Unlike the other
@@ -190,6 +191,7 @@ func (i *instance) open() error {
 	err := i.op.Start(i.opening.ctx)
 	if i.openErr.Swap(&err) == nil {
 		close(i.attempted)
+		i.x.opened.Add(1)
 	}
 	if held := holdIn(err); held != nil {
 		openWhenReleased(i, held)

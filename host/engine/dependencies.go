@@ -118,7 +118,7 @@ func (t *topology) starved() string {
 		}
 		text := fmt.Sprintf("%s has %d %s in REQUIRED WAIT, because RELAY %s has no entry for %s branch",
 			keyOf(c.ref).In(""), counts[at].Waiting, rows, relay.Name, whose)
-		feeders, stalled := t.upstream(t.byRef[relay]), t.upstream([]*component{c})
+		feeders, stalled := t.upstream(t.byRef.At(relay)), t.upstream([]*component{c})
 		coming := slices.ContainsFunc(feeders, func(f *component) bool {
 			shared := slices.Contains(stalled, f)
 			if blocked && shared {

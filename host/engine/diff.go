@@ -59,7 +59,7 @@ func (x *execution) diff(d *registry.Domain, graph *model.Graph) *diff {
 	// An operator that was dropped and created again can have the same plan.
 	redefined := slices.DeleteFunc(t.whole.Redefined(d), func(plan *model.Node) bool { return actions[plan.Ref] != keep })
 	for _, plan := range append(added, redefined...) {
-		ref, old := plan.Ref, t.whole.ByRef[plan.Ref]
+		ref, old := plan.Ref, t.whole.ByRef(plan.Ref)
 		switch def := d.Definitions.At(keyOf(ref)); {
 		case old == nil:
 			actions[ref] = add
@@ -107,7 +107,7 @@ func (d *diff) has(match func(action) bool) bool {
 func (d *diff) plans(match func(action) bool) []*model.Node {
 	matching := make(map[*model.Node]bool)
 	for ref, a := range d.actions {
-		if plan := d.from.whole.ByRef[ref]; plan != nil && match(a) {
+		if plan := d.from.whole.ByRef(ref); plan != nil && match(a) {
 			matching[plan] = true
 		}
 	}
@@ -192,14 +192,14 @@ func (d *diff) upstreamOfSwitch() []*model.Node {
 	// A view starts from the stored rows of its inputs, so it needs no cut above an unchanged result table.
 	o := d.from.whole
 	needsNoCut := func(relay ident.Name) bool {
-		return onlyViews && slices.ContainsFunc(o.Writers[relay], func(plan *model.Node) bool {
+		return onlyViews && slices.ContainsFunc(o.Writers(relay), func(plan *model.Node) bool {
 			isFeed := plan.Ref.Kind == ident.KindResultTable && strings.HasSuffix(string(relay), ast.WeightedSuffix)
 			return isFeed && !d.actions[plan.Ref].drains()
 		})
 	}
 	var writers []*model.Node
 	for _, relay := range slices.DeleteFunc(inputs.Switched(), needsNoCut) {
-		writers = append(writers, o.Writers[relay]...)
+		writers = append(writers, o.Writers(relay)...)
 	}
 	return outline.Reachable(writers, o.Writers, func(plan *model.Node) []ident.Name {
 		return slices.DeleteFunc(outline.InputsOf(plan), needsNoCut)

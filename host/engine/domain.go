@@ -110,7 +110,7 @@ func (e *Engine) execution(domain ident.Domain) *execution {
 // components returns the subtasks of an operator that run on this node.
 func (e *Engine) components(ref ident.Ref) (all []*component) {
 	for _, x := range e.executionsOf(ref.Domain) {
-		all = append(all, x.current().byRef[ref]...)
+		all = append(all, x.current().byRef.At(ref)...)
 	}
 	return all
 }

@@ -217,7 +217,7 @@ func (x *execution) outstanding() string {
 		return "no rows were found, but no flush has confirmed that"
 	}
 	var buffered, waiting uint64
-	for _, r := range t.relays {
+	for _, r := range t.relays.All() {
 		o := r.Observe()
 		buffered, waiting = buffered+o.Depth, waiting+uint64(o.Waiting)
 	}

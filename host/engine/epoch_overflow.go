@@ -19,17 +19,13 @@ type groupOutputs struct {
 	readers map[*owner.Subscription]string
 }
 
-// groupOutputs finds the outputs of the groups in g. The components must be subscribed.
-func (t *topology) groupOutputs(g *grouping.Grouping) *groupOutputs {
+// findGroupOutputs finds the outputs of the groups in g. The components outside them must be subscribed.
+func findGroupOutputs(g *grouping.Grouping, ungrouped map[*instance]*component) *groupOutputs {
 	out := &groupOutputs{g, make(map[*owner.Subscription]string)}
-	for _, c := range t.components {
-		plan := c.plan
-		if g.Has(plan) {
-			continue
-		}
+	for _, c := range ungrouped {
 		for _, in := range c.inputs {
 			for _, s := range *in.subscriptions.Load() {
-				out.readers[s] = g.Title(plan)
+				out.readers[s] = g.Title(c.plan)
 			}
 		}
 	}
@@ -38,14 +34,14 @@ func (t *topology) groupOutputs(g *grouping.Grouping) *groupOutputs {
 
 // checkOverflow lets the rows of the groups pass the readers that take none, and throttles the sources of the
 // relays that are congested as a result. relays must include all that have rows. Only upkeep may call it.
-func (e *epochs) checkOverflow(relays map[port]*buffer, now vtime.Mono) {
+func (e *epochs) checkOverflow(relays buffers, now vtime.Mono) {
 	out := e.outputs.Load()
 	if out == nil {
 		return
 	}
 	throttled := make(map[ident.Name]epoch.Delay)
 	outside := func(s *owner.Subscription) bool { return out.readers[s] != "" }
-	for p, relay := range relays {
+	for p, relay := range relays.All() {
 		gates, ofGroup := out.grouping.Gates(p.relay)
 		if !ofGroup {
 			relay.EndOverflow() // a change may have taken it out of its group

@@ -55,7 +55,7 @@ func (e *Engine) stoppedEpoch(
 	}
 	release()
 	status := &epoch.Status{Epoch: answer.Snapshot[table], Splits: answer.Splits, Consistency: epoch.Transactional}
-	feed := cmp.Or(graph.Feeds()[ident.Ref{Domain: d.Name, Kind: ident.KindResultTable, Name: table}], new(model.Feed))
+	feed := cmp.Or(graph.Feeds().At(ident.Ref{Domain: d.Name, Kind: ident.KindResultTable, Name: table}), new(model.Feed))
 	for _, plan := range graph.Nodes {
 		kind := plan.Ref.Kind
 		if feed.Above[plan.Ref] && !ast.IsGenerated(plan.Definition) && kind != ident.KindIngestor && kind != ident.KindRelay {

@@ -48,6 +48,8 @@ type epochs struct {
 	followed  ident.Revision
 	// grouping is that of the current topology, and is guarded likewise.
 	grouping *grouping.Grouping
+	// ungrouped has the components that are in none of its groups.
+	ungrouped map[*instance]*component
 }
 
 func (e *epochs) enabled() bool { return e.model.Load() != 0 }
@@ -56,10 +58,10 @@ func (e *epochs) enabled() bool { return e.model.Load() != 0 }
 // that start from now on compute no results before that.
 func (e *Engine) DeferEpochs() { e.epochsDeferred.Store(true) }
 
-// configureEpochs assigns the components of a topology to their groups. The caller holds x.changing, and
-// the lanes must not run meanwhile.
-func (x *execution) configureEpochs(t *topology) error {
-	g := grouping.Compute(grouping.Input{
+// configureEpochs assigns the components of a topology to their groups. It visits only those that the change
+// can affect. The caller holds x.changing, and the lanes must not run meanwhile.
+func (x *execution) configureEpochs(t *topology, change topologyChange) error {
+	g, revised := grouping.Compute(grouping.Input{
 		Outline: t.whole, Domain: t.domain, DefersInputs: defersInputs,
 		FinalOnly: x.engine.epochsDeferred.Load(), Transient: x.engine.config.Transient,
 	}, x.epochs.grouping)
@@ -67,27 +69,19 @@ func (x *execution) configureEpochs(t *topology) error {
 	groups := g.Groups
 
 	var ports []*driver.Port
-	for _, c := range t.components {
-		plan, inGroup := c.plan, g.Has(c.plan)
-		c.delaysCommits.Store(inGroup && g.SharesWriteLog(plan))
-		if grouping.IsLookup(plan) {
-			c.lookupInputs.Store(new(g.LookupInputs(plan)))
-		}
-		if g.IsMember(plan) {
+	assigned := make(map[*instance]bool)
+	for _, c := range slices.Concat(t.running(revised), change.changed) {
+		if !assigned[c.instance] {
+			assigned[c.instance] = true
 			ports = append(ports, c.epochs)
-			if g.Unchanged(plan) {
-				c.epochs.MarkUnchanged()
-			}
+			x.epochs.assign(c)
 		}
-		for i, in := range c.inputs {
-			outside := !inGroup && g.Awaited(c.plan.Inputs[i].Relay.Ref.Name)
-			if !outside && !in.outside {
-				continue
-			}
-			in.outside = outside
-			for _, s := range *in.subscriptions.Load() {
-				s.SetOutside(outside)
-			}
+	}
+	for _, old := range change.replaced {
+		if !assigned[old.instance] { // it has stopped
+			delete(x.epochs.ungrouped, old.instance)
+			ports = append(ports, old.epochs)
+			old.epochs.MarkOutside()
 		}
 	}
 	if err := x.coordinate(t, groups); err != nil {
@@ -97,11 +91,11 @@ func (x *execution) configureEpochs(t *topology) error {
 		return !slices.Contains(group.Observers, t.shard)
 	})
 	x.epochs.Configure(groups, ports, observed...)
-	x.epochs.outputs.Store(t.groupOutputs(g))
+	x.epochs.outputs.Store(findGroupOutputs(g, x.epochs.ungrouped))
 	x.epochs.model.Store(uint64(max(t.domain.Model, 1)))
 
 	previous, home := x.epochs.following, t.domain.Shard(0)
-	if len(ports)+len(observed) > 0 && (previous == nil || x.epochs.followed != home.OwnerEpoch) {
+	if x.epochs.HasGroups() && (previous == nil || x.epochs.followed != home.OwnerEpoch) {
 		x.epochs.following, x.epochs.followed = x.newTaskGroup(x.tasks.ctx), home.OwnerEpoch
 		if previous != nil {
 			previous.stop()
@@ -109,6 +103,37 @@ func (x *execution) configureEpochs(t *topology) error {
 		x.epochs.following.spawn(func(ctx context.Context) { x.followEpochs(ctx, home.Owner()) })
 	}
 	return nil
+}
+
+// assign applies the current grouping to a component. Its port must be passed to the next Configure.
+func (e *epochs) assign(c *component) {
+	g, plan := e.grouping, c.plan
+	inGroup := g.Has(plan)
+	if inGroup {
+		delete(e.ungrouped, c.instance)
+	} else {
+		e.ungrouped[c.instance] = c
+	}
+	c.delaysCommits.Store(g.SharesWriteLog(plan))
+	if grouping.IsLookup(plan) {
+		c.lookupInputs.Store(new(g.LookupInputs(plan)))
+	}
+	if !g.IsMember(plan) {
+		c.epochs.MarkOutside()
+	} else if g.Unchanged(plan) {
+		c.epochs.MarkUnchanged()
+	}
+
+	for i, in := range c.inputs {
+		outside := !inGroup && g.Awaited(plan.Inputs[i].Relay.Ref.Name)
+		if !outside && !in.outside {
+			continue
+		}
+		in.outside = outside
+		for _, s := range *in.subscriptions.Load() {
+			s.SetOutside(outside)
+		}
+	}
 }
 
 // coordinate runs the coordinators of the groups, if this is shard 0.

@@ -71,7 +71,8 @@ type execution struct {
 	polling   *taskGroup // asks other shards for their progress; guarded by changing
 	pollers   atomic.Pointer[[]*progressPoller]
 	lingering lingering
-	// releasedFor is the beginning of the last relocation that stopped components; guarded by changing.
+	// releasedFor is the beginning of the last relocation that stopped components of the current topology, or 0 if
+	// none has. It is guarded by changing.
 	releasedFor ident.Revision
 	// accepting is set once links may bring rows. It is guarded by engine.mu.
 	accepting       bool
@@ -85,6 +86,7 @@ type execution struct {
 
 	started <-chan struct{} // closed when result is final
 	result  startResult
+	opened  atomic.Int64 // counts the components whose first attempt to open has ended
 
 	closing      sync.Once
 	closed       <-chan struct{} // closed when closeErr is final
@@ -122,6 +124,7 @@ func newExecution(e *Engine, shard ident.ShardID, d *registry.Domain) *execution
 		now, _ := x.clock.Now() // operators do not run without a clock
 		return now.NS()
 	})
+	x.epochs.ungrouped = make(map[*instance]*component)
 	x.region = x.newRegion()
 	x.hub.Skew = d.Pacing.Skew
 	x.topology.Store(&topology{graph: &model.Graph{}, whole: outline.Empty()})
@@ -268,7 +271,7 @@ func (x *execution) teardown(ctx context.Context) error {
 	t := x.current()
 	err := x.stopComponents(ctx, t.components)
 	// The relays close first, so that the consumers which leave make no room for waiting batches.
-	for _, r := range t.relays {
+	for _, r := range t.relays.All() {
 		x.guarded(r.Close)
 	}
 	for _, out := range t.outlets {

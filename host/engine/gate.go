@@ -19,12 +19,12 @@ import (
 func (p *pause) pauseWriters(relays map[ident.Name]bool) {
 	writers := make(map[*model.Node]bool) // the write log has a route into each writable table
 	for name := range relays {
-		for _, plan := range p.whole.Writers[name] {
+		for _, plan := range p.whole.Writers(name) {
 			writers[plan] = true
 		}
 	}
 	for _, c := range p.running(slices.Collect(maps.Keys(writers))) {
-		for r, producer := range c.outputs {
+		for r, producer := range c.outputs.All() {
 			if relays[r.relay] {
 				p.pauseRoute(c.x, producer)
 			}
@@ -35,7 +35,7 @@ func (p *pause) pauseWriters(relays map[ident.Name]bool) {
 // feedsScope reports whether a link from a relay leads to an operator that the pause drains.
 func (p *pause) feedsScope(l link) bool {
 	d := p.changes[0].from.domain
-	return slices.ContainsFunc(p.whole.Readers[l.Relay], func(plan *model.Node) bool {
+	return slices.ContainsFunc(p.whole.Readers(l.Relay), func(plan *model.Node) bool {
 		return p.scope.drains(plan) && inboxOf(plan) == l.Side &&
 			slices.ContainsFunc(outline.TasksOf(plan), func(task ident.Task) bool { return d.ShardOfTask(task) == l.To })
 	})
@@ -67,7 +67,7 @@ func (p *pause) pauseInlets(chosen func(link) bool) {
 // linkTimeout returns the error for a link that did not drain.
 func (p *pause) linkTimeout(change shardChange, l link) error {
 	var readers []string
-	for _, plan := range p.whole.Readers[l.Relay] {
+	for _, plan := range p.whole.Readers(l.Relay) {
 		readers = append(readers, keyOf(plan.Ref).In("").String())
 	}
 	node := change.from.domain.Shard(l.To).Owner()

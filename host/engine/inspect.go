@@ -137,7 +137,7 @@ func (in inspection) buffers(q describe.Query) []describe.RelayObservation {
 		return nil
 	}
 	t, p := in.x.current(), port{q.Name, in.task.Subtask, home}
-	r := t.relays[p]
+	r := t.relays.At(p)
 	if r == nil || q.Branch != "" && !r.Exists(q.Branch) {
 		return nil
 	}

@@ -67,7 +67,7 @@ func keyedKindOf(c Config, k ident.Kind, specOf func(site) stateful.Spec) kind {
 		reconfigure: func(s site) {
 			op := s.op.(*keyedop.Operator)
 			if reroutesLive(s.plan) {
-				op.Reroute(s.setup())
+				op.Reroute(s.plan.Routes, s.targets)
 			}
 			op.Reconfigure(s.plan, specOf(s))
 		},
@@ -176,8 +176,8 @@ func (p *pause) awaitOutbox(ctx context.Context, c *component) error {
 // flushUndrainedReaders makes the readers outside the scope commit what they have from an operator, so
 // that they acknowledge it. The unchanged tables behind the write log are such readers.
 func (p *pause) flushUndrainedReaders(c *component) {
-	for _, relay := range p.whole.Outputs[p.whole.ByRef[c.ref]] {
-		for _, reader := range p.running(p.whole.Readers[relay]) {
+	for _, relay := range p.whole.Outputs(p.whole.ByRef(c.ref)) {
+		for _, reader := range p.running(p.whole.Readers(relay)) {
 			if !p.scope.drains(reader.plan) && reader.activity().Has(runtime.Applying) {
 				reader.op.Flush()
 			}
@@ -194,7 +194,7 @@ func (p *pause) discardsResults(c *component) bool {
 		return false
 	}
 	owner := ast.OwnerOf(c.plan.Definition)
-	downstream := p.whole.Downstream([]*model.Node{p.whole.ByRef[c.ref]})
+	downstream := p.whole.Downstream([]*model.Node{p.whole.ByRef(c.ref)})
 	return slices.ContainsFunc(downstream, func(plan *model.Node) bool {
 		hasState := plan.Ref != c.ref && ast.StateOf(plan.Ref.Kind) != ast.Stateless
 		return hasState && ast.OwnerOf(plan.Definition) == owner && change.successor(plan) == nil

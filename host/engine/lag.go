@@ -13,12 +13,12 @@ import (
 const stallTolerance = time.Second
 
 // tickHub reports to the hub that the execution is running, and which relays are stalled.
-func (x *execution) tickHub(relays map[port]*buffer, now vtime.Mono) {
+func (x *execution) tickHub(relays buffers, now vtime.Mono) {
 	if x.engine.config.Simulation != nil {
 		return
 	}
 	var stalled []ident.Name
-	for p, r := range relays {
+	for p, r := range relays.All() {
 		if r.Stalled(now.NS(), stallTolerance) {
 			stalled = append(stalled, p.relay)
 		}

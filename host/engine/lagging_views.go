@@ -17,7 +17,7 @@ func (i *instance) mayLag() bool {
 // publishedDownstream implements stateful.Config.Published.
 func (i *instance) publishedDownstream(state *epoch.State) (newest epoch.Number) {
 	whole := i.x.current().whole
-	plan := whole.ByRef[i.ref]
+	plan := whole.ByRef(i.ref)
 	if plan == nil {
 		return 0
 	}
@@ -25,7 +25,7 @@ func (i *instance) publishedDownstream(state *epoch.State) (newest epoch.Number)
 		if n.Ref.Kind == ident.KindResultTable {
 			return nil
 		}
-		return whole.Outputs[n]
+		return whole.Outputs(n)
 	}
 	for _, n := range outline.Reachable([]*model.Node{plan}, whole.Readers, untilTable) {
 		if n.Ref.Kind == ident.KindResultTable {

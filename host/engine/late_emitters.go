@@ -36,7 +36,7 @@ func (d *diff) passedRows(committed *registry.Domain) (passed []model.LateInput)
 
 // hasSentTo reports whether an operator that outlasts the change has sent rows to a relay.
 func (d *diff) hasSentTo(relay ident.Name) bool {
-	for _, c := range d.from.running(d.from.whole.Writers[relay]) {
+	for _, c := range d.from.running(d.from.whole.Writers(relay)) {
 		if d.actions[c.ref].stops() {
 			continue
 		}

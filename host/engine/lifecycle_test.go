@@ -262,13 +262,13 @@ func TestCapacityChangesTheLiveRelay(t *testing.T) {
 			pass(time.Millisecond)
 		}
 		x := n.e.execution(nodetest.Domain)
-		outs := x.current().relays[port{relay: "outs"}].Owner
+		outs := x.current().relays.At(port{relay: "outs"}).Owner
 		if o := outs.Observe(); o.Depth != 2 || o.Waiting != 1 || o.Capacity != 2 {
 			n.t.Fatalf("%+v", o)
 		}
 		n.must(n.apply(n.puts("CREATE RELAY outs SCHEMA reading BRANCHED BY by_bed CAPACITY 4;", true)))
 		pass(time.Millisecond)
-		if n.e.execution(nodetest.Domain) != x || x.current().relays[port{relay: "outs"}].Owner != outs {
+		if n.e.execution(nodetest.Domain) != x || x.current().relays.At(port{relay: "outs"}).Owner != outs {
 			n.t.Fatal("the running relay was replaced")
 		}
 		if o := outs.Observe(); o.Depth != 4 || o.Waiting != 1 || o.Capacity != 4 || !outs.Exists(`{"bed":"a"}`) {
@@ -307,8 +307,8 @@ func TestRowsOnTheirWayAreAlive(t *testing.T) {
 			pass(8 * time.Second)
 		}
 		x := n.e.execution(nodetest.Domain)
-		if x.current().relays[port{relay: "outs"}].Observe().Depth == 0 || n.e.Progress().Moved != 10 {
-			n.t.Fatalf("outs %+v", x.current().relays[port{relay: "outs"}].Observe())
+		if x.current().relays.At(port{relay: "outs"}).Observe().Depth == 0 || n.e.Progress().Moved != 10 {
+			n.t.Fatalf("outs %+v", x.current().relays.At(port{relay: "outs"}).Observe())
 		}
 		pass(time.Minute)
 		if got := src.Rejects(); len(got) != 0 {

@@ -64,7 +64,7 @@ func (x *execution) wireLinks(previous, next *topology, links map[link]bool) {
 			}
 		} else if next.inlets[l] = previous.inlets[l]; next.inlets[l] == nil {
 			next.inlets[l] = remote.NewInlet(remote.InletConfig{
-				Relay: next.relays[l.target()].Owner, Format: formatOf(next.graph.Relay(l.Relay)),
+				Relay: next.relays.At(l.target()).Owner, Format: formatOf(next.graph.Relay(l.Relay)),
 				Partitions: runtime.Partitions(x.exec), Streams: x.hub.Streams, Alloc: x.alloc,
 				Log: x.engine.config.Log, Guard: x.guarded,
 			})
@@ -105,7 +105,7 @@ func (t *topology) checkRetired(next *model.Graph, links map[link]bool) error {
 }
 
 func (x *execution) newOutlet(t *topology, l link) (out remote.Outlet) {
-	e, from, attached := x.engine, t.relays[l.source()], l.Side != detachedInbox
+	e, from, attached := x.engine, t.relays.At(l.source()), l.Side != detachedInbox
 	node := t.domain.Shard(l.To).Owner()
 	wanted := func() bool { return x.current().outlets[l] == out }
 	if node == e.config.Node {
@@ -298,7 +298,7 @@ func (x *execution) restart(reason string) {
 
 // relayLinks adds the counters of a relay's subtask and of its links to other nodes.
 func (t *topology) relayLinks(p port, into *describe.RelayObservation) {
-	into.Encoded = t.relays[p].encoder.Encoded()
+	into.Encoded = t.relays.At(p).encoder.Encoded()
 	add := func(peers []describe.RemotePeer, shard ident.Shard, s remote.Status) []describe.RemotePeer {
 		if node := t.domain.Shard(shard).Owner(); !t.ownedBy(t.shard, node) {
 			return append(peers, describe.RemotePeer{

@@ -123,7 +123,7 @@ func (r *lossRecorder) nextEpoch(ref ident.Ref) (next uint64) {
 		return 0
 	}
 	t, state := r.x.current(), r.epochs.State()
-	plan := t.whole.ByRef[ref]
+	plan := t.whole.ByRef(ref)
 	if plan == nil || state == nil || state.Phase == epoch.Unknown {
 		return 0
 	}

@@ -4,6 +4,7 @@ package engine
 
 import (
 	"fmt"
+	"maps"
 	"reflect"
 	"runtime"
 	"slices"
@@ -20,6 +21,7 @@ import (
 	"github.com/nervix-go/nervix/host/model/modeltest"
 	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/operator/nodetest"
+	"github.com/nervix-go/nervix/host/operator/region"
 	"github.com/nervix-go/nervix/test/kit/require"
 )
 
@@ -55,8 +57,8 @@ func TestUpkeepOmitsViewsWhileTheyAreIdle(t *testing.T) {
 			require.Equal(t, activeTables(), 0)
 		}
 
-		if _, relays := new(upkeepSchedule).next(x.current(), true); len(relays) >= minScheduledComponents/2 {
-			t.Errorf("the upkeep visits %d relays while all views are idle", len(relays))
+		if _, relays := new(upkeepSchedule).next(x.current(), true); relays.Len() >= minScheduledComponents/2 {
+			t.Errorf("the upkeep visits %d relays while all views are idle", relays.Len())
 		}
 
 		// Idle views still get an occasional round.
@@ -91,8 +93,8 @@ func TestUpkeepFollowsAChange(t *testing.T) {
 			for _, c := range components {
 				require.Equal(t, current.find(c.task) == c, true)
 			}
-			for p, b := range relays {
-				require.Equal(t, current.relays[p] == b, true)
+			for p, b := range relays.All() {
+				require.Equal(t, current.relays.At(p) == b, true)
 			}
 			if len(components) >= minScheduledComponents/2 {
 				t.Errorf("%s: the upkeep visits %d components", statement, len(components))
@@ -170,14 +172,14 @@ func TestViewsDoNotRetainTheGraphOfTheirCreation(t *testing.T) {
 
 func emptyTopology() *topology { return &topology{graph: &model.Graph{}, whole: outline.Empty()} }
 
-// hasAllHomes reports whether t.homes has exactly the buffers that the shard owns.
+// hasAllHomes reports whether t.homesOf finds exactly the buffers that the shard owns.
 func hasAllHomes(t *topology) bool {
 	count := 0
-	for _, homes := range t.homes {
-		count += len(homes)
+	for _, relay := range t.graph.Relays {
+		count += len(t.homesOf(relay.Ref.Name))
 	}
 	for p, b := range t.owned {
-		if !slices.Contains(t.homes[p.relay], b.Owner) {
+		if !slices.Contains(t.homesOf(p.relay), b.Owner) {
 			return false
 		}
 		count--
@@ -195,7 +197,7 @@ func writersPrecedeReaders(whole *outline.Outline) bool {
 	}
 	for _, reader := range whole.Plans {
 		for _, relay := range outline.InputsOf(reader) {
-			for _, writer := range whole.Writers[relay] {
+			for _, writer := range whole.Writers(relay) {
 				if stageOf[writer] >= stageOf[reader] {
 					return false
 				}
@@ -210,7 +212,7 @@ func TestChangedTopologyEqualsANewOne(t *testing.T) {
 	bubble(t, func(n *node) {
 		n.runViews(2)
 		x := n.e.execution(nodetest.Domain)
-		untouched := x.current().byRef[x.current().whole.Writers["v1"][0].Ref][0]
+		untouched := x.current().byRef.At(x.current().whole.Writers("v1")[0].Ref)[0]
 		for _, statement := range []string{
 			"CREATE TABLE t (k BIGINT PRIMARY KEY, v BIGINT)",
 			"CREATE VIEW a AS SELECT v, count(*) AS n FROM t GROUP BY v",
@@ -262,22 +264,22 @@ func (n *node) checkTopology(statement string) {
 	expect("the outline", whole, outline.Empty().Next(current.graph, current.domain))
 	expect("the order", slices.Equal(whole.UpstreamFirst, whole.Upstream(whole.Plans)), true)
 	expect("the order of stages", writersPrecedeReaders(whole), true)
-	expect("the number of operators", len(current.byRef), len(whole.Plans))
-	expect("the number of buffers", len(current.relays), len(current.graph.Relays))
+	expect("the number of operators", current.byRef.Len(), len(whole.Plans))
+	expect("the number of buffers", current.relays.Len(), len(current.graph.Relays))
 	expect("the list of components", slices.Equal(current.components, current.running(whole.Plans)), true)
 
 	relays := changedRelays(emptyTopology(), &topology{graph: current.graph, whole: whole})
-	expect("the internal relays", current.internal, current.internalRelays(nil, nil, relays, current.components))
+	expect("the internal relays", current.internal, current.internalRelays(region.Relays{}, nil, relays, current.components))
 	expect("the homes of the relays", hasAllHomes(current), true)
 	for _, c := range current.components {
-		expect("the plan of "+c.ref.String(), c.plan == whole.ByRef[c.ref], true)
-		expect("the feed of "+c.ref.String(), x.hub.Feed(c.ref) == current.graph.Feeds()[c.ref], true)
+		expect("the plan of "+c.ref.String(), c.plan == whole.ByRef(c.ref), true)
+		expect("the feed of "+c.ref.String(), x.hub.Feed(c.ref) == current.graph.Feeds().At(c.ref), true)
 		var written []ident.Name
-		for r := range c.outputs {
+		for r := range c.outputs.Keys() {
 			written = append(written, r.relay)
 		}
 		slices.Sort(written)
-		expect("an output of "+c.ref.String(), slices.Equal(written, whole.Outputs[c.plan]), true)
+		expect("an output of "+c.ref.String(), slices.Equal(written, whole.Outputs(c.plan)), true)
 
 		_, sent := loadEdges(c.plan, c.task.Subtask, c.created, nil, keptEdges{})
 		sameEdge := func(a, b *edge) bool { return a.name == b.name && a.relay == b.relay }
@@ -286,10 +288,19 @@ func (n *node) checkTopology(statement string) {
 		x.traffic.mu.Unlock()
 	}
 
-	fresh := grouping.Compute(grouping.Input{Outline: whole, Domain: current.domain, DefersInputs: defersInputs}, nil)
+	fresh, _ := grouping.Compute(grouping.Input{Outline: whole, Domain: current.domain, DefersInputs: defersInputs}, nil)
 	x.changing.Lock()
 	defer x.changing.Unlock()
 	expect("an epoch group", x.epochs.grouping.Groups, fresh.Groups)
+	ungrouped := make(map[*instance]*component)
+	for _, c := range current.components {
+		expect("the membership of "+c.ref.String(), c.epochs.State() != nil, fresh.IsMember(c.plan))
+		expect("the delay of commits by "+c.ref.String(), c.delaysCommits.Load(), fresh.SharesWriteLog(c.plan))
+		if !fresh.Has(c.plan) {
+			ungrouped[c.instance] = c
+		}
+	}
+	expect("the set of ungrouped components", maps.Equal(x.epochs.ungrouped, ungrouped), true)
 }
 
 func TestChangeInSplitDomainKeepsUntouchedComponents(t *testing.T) {
@@ -303,7 +314,7 @@ func TestChangeInSplitDomainKeepsUntouchedComponents(t *testing.T) {
 		}
 		current := func(node ident.Node) *topology { return c.engines[node].executionsOf(nodetest.Domain)[0].current() }
 		change("CREATE VIEW a AS SELECT bed, count(*) AS n FROM outs GROUP BY bed")
-		untouched := current(1).byRef[current(1).whole.Writers["a"][0].Ref][0]
+		untouched := current(1).byRef.At(current(1).whole.Writers("a")[0].Ref)[0]
 		change("CREATE VIEW b AS SELECT count(*) AS n FROM outs")
 		require.Equal(t, current(1).find(untouched.task) == untouched, true)
 

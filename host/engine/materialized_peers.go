@@ -154,12 +154,15 @@ func (p *statePeer) Keys() ([][]*batch.Key, error) {
 
 // connectTables makes the tables of materialized relays in other shards read from there.
 func (x *execution) connectTables(t *topology) {
+	if !t.domain.Split() {
+		return
+	}
 	for _, c := range t.components {
 		for _, d := range c.plan.Dependencies {
 			if task := dependencyOf(c.task, d); !t.holds(task) {
 				x.tables.of(task).ServeRemote(&statePeer{
 					x: x, node: t.domain.OwnerOf(task), form: formatOf(d.Relay).KeyForm,
-					query: entriesQuery{Run: runOf(x.built), Relay: task, State: t.whole.ByRef[task.Ref].State},
+					query: entriesQuery{Run: runOf(x.built), Relay: task, State: t.whole.ByRef(task.Ref).State},
 				})
 			}
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/nervix-go/nervix/host/flow/lanes"
 	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/hashtrie"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/operator/ingestor"
 	"github.com/nervix-go/nervix/host/operator/nodetest"
@@ -41,8 +42,8 @@ func TestAPanicEndsItsDomainOnly(t *testing.T) {
 				task(l)
 			})
 		},
-		"under an ingestor's flush": func(x *execution) { x.current().relays[port{relay: "ins"}].Attach(broken{}, true) },
-		"under a junction's flush":  func(x *execution) { x.current().relays[port{relay: "outs"}].Attach(broken{}, true) },
+		"under an ingestor's flush": func(x *execution) { x.current().relays.At(port{relay: "ins"}).Attach(broken{}, true) },
+		"under a junction's flush":  func(x *execution) { x.current().relays.At(port{relay: "outs"}).Attach(broken{}, true) },
 	} {
 		t.Run(name, func(t *testing.T) { bubble(t, func(n *node) { survive(n, strike) }) })
 	}
@@ -132,7 +133,7 @@ func TestAPanicUnderALookEndsTheDomainOnly(t *testing.T) {
 			probes.instance = x.newInstance(probes.plan, probes.task, x.built)
 			probes.op = (*ingestor.Ingestor)(nil)
 			damaged.components = append([]*component{&probes}, intact.components...)
-			damaged.byRef = map[ident.Ref][]*component{probes.ref: {&probes}}
+			damaged.byRef = hashtrie.Of(map[ident.Ref][]*component{probes.ref: {&probes}})
 			x.topology.Store(&damaged)
 			look(n)
 			if !fault.Has(n.e.Failure(nodetest.Domain), fault.DomainPanicked) {

@@ -17,6 +17,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/operator/runtime"
 	"github.com/nervix-go/nervix/host/registry"
 )
@@ -90,9 +91,11 @@ func (p *pause) engage(ctx context.Context) (err error) {
 	}
 	rank := 0
 	if f, ok := err.(*fault.Error); ok {
-		rank = 1 + slices.Index(p.whole.UpstreamFirst, p.whole.ByRef[f.Subject])
+		rank = 1 + slices.Index(p.whole.UpstreamFirst, p.whole.ByRef(f.Subject))
 	}
-	if err = p.barrier.Finish(p.explain(err), errors.Is(ctx.Err(), context.DeadlineExceeded), rank); err != nil {
+	timedOut := errors.Is(ctx.Err(), context.DeadlineExceeded) && fault.CauseOf(err) != operator.StillStarting
+	err = p.barrier.Finish(p.explain(err), timedOut, rank)
+	if err != nil {
 		p.resume()
 		return err
 	}
@@ -118,7 +121,7 @@ func (p *pause) resume() {
 func (p *pause) running(plans []*model.Node) (components []*component) {
 	for _, plan := range plans {
 		for _, change := range p.changes {
-			components = append(components, change.from.byRef[plan.Ref]...)
+			components = append(components, change.from.byRef.At(plan.Ref)...)
 		}
 	}
 	return components
@@ -147,9 +150,8 @@ func (p *pause) runSteps(ctx context.Context) error {
 	// opening while a former owner may still write.
 	for _, change := range p.changes {
 		if change.has(action.starts) || change.has(action.drains) || p.relocation != nil {
-			if err := receive(ctx, change.x.started); err != nil {
-				return fault.New(fault.DomainBusy, "engine.Quiesce", domainRef(change.x.shard.Domain),
-					"it is still starting", err)
+			if err := change.x.awaitStarted(ctx); err != nil {
+				return err
 			}
 		}
 	}
@@ -177,6 +179,21 @@ func (p *pause) runSteps(ctx context.Context) error {
 		p.learned, p.told = p.told, nil
 	}
 	return nil
+}
+
+// awaitStarted waits until the execution has opened its components. If ctx ends first, but some have been
+// opened meanwhile, the error has the cause operator.StillStarting.
+func (x *execution) awaitStarted(ctx context.Context) error {
+	before := x.opened.Load()
+	err := receive(ctx, x.started)
+	if err == nil {
+		return nil
+	}
+	err = fault.New(fault.DomainBusy, "engine.Quiesce", domainRef(x.shard.Domain), "it is still starting", err)
+	if x.opened.Load() != before {
+		return fault.WithCause(err, operator.StillStarting)
+	}
+	return err
 }
 
 // showStep records the step that DESCRIBE DOMAIN shows. step is nil after the last.
@@ -306,7 +323,7 @@ func (p *pause) awaitStopped(ctx context.Context) error {
 			acknowledged := func() bool {
 				a := c.op.Activity()
 				onlyFailed := a.Has(runtime.Retrying) && !a.Has(runtime.Moving)
-				return !a.Has(runtime.Busy) || onlyFailed || p.discards(c) || t.abandonWaiting(t.whole.ByRef[c.ref])
+				return !a.Has(runtime.Busy) || onlyFailed || p.discards(c) || t.abandonWaiting(t.whole.ByRef(c.ref))
 			}
 			if c.role == source && !poll(ctx, acknowledged) {
 				return p.timeout(c)
@@ -400,7 +417,7 @@ func (p *pause) timeout(c *component) error {
 	}
 
 	clauses := []string{"it did not drain in time" + c.stallReason()}
-	for _, other := range p.running(p.whole.Downstream([]*model.Node{p.whole.ByRef[c.ref]})) {
+	for _, other := range p.running(p.whole.Downstream([]*model.Node{p.whole.ByRef(c.ref)})) {
 		if other != c && len(clauses) <= maxNamed && other.holdsRows() {
 			clauses = append(clauses, keyOf(other.ref).In("").String()+" still holds rows"+other.stallReason())
 		}

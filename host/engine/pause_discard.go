@@ -66,7 +66,7 @@ func (s *pauseScope) discardable() []*model.Node {
 		case plan.Ref.Kind == ident.KindResultTable && !s.actions[plan.Ref].drains():
 			keptTables = append(keptTables, plan)
 		case isAwaited || !dropped:
-			for _, relay := range whole.Outputs[plan] {
+			for _, relay := range whole.Outputs(plan) {
 				awaited[relay] = true
 			}
 		case state.Keyed() || roleOf(plan) == source:
@@ -105,5 +105,5 @@ func (p *pause) discardLater(plans []*model.Node) {
 
 // discards reports whether the pause has stopped waiting for the acknowledgements of an operator.
 func (p *pause) discards(c *component) bool {
-	return p.discarding.Load() && slices.Contains(p.request.Discarded, p.whole.ByRef[c.ref])
+	return p.discarding.Load() && slices.Contains(p.request.Discarded, p.whole.ByRef(c.ref))
 }

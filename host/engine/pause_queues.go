@@ -33,7 +33,7 @@ const (
 // because its only purpose is that they get the rows.
 func (p *pause) releaseSinks(emitters []*model.Node) {
 	for _, c := range p.running(emitters) {
-		plan := p.whole.ByRef[c.ref]
+		plan := p.whole.ByRef(c.ref)
 		if c.x.built.Flushing && !p.queuesInFlush(plan) {
 			continue
 		}
@@ -68,7 +68,7 @@ func (p *pause) sendPublished(ctx context.Context, tables []*model.Node) error {
 	ctx, cancel := beforeDrain(ctx, lastChangesWait)
 	defer cancel()
 	for c, last := range published {
-		readers := p.running(p.whole.Readers[c.plan.Routes[0].Relay.Ref.Name])
+		readers := p.running(p.whole.Readers(c.plan.Routes[0].Relay.Ref.Name))
 		poll(ctx, func() bool {
 			delivered := tableOf(c).Delivered(last)
 			if !delivered {
@@ -120,7 +120,7 @@ func (p *pause) awaitQueues(ctx context.Context, emitters []*model.Node, complet
 		p.queuedDeadline = osclock.After(queuedRowsWait)
 	}
 	for _, c := range p.running(emitters) {
-		fate := p.scope.fateOf(p.whole.ByRef[c.ref])
+		fate := p.scope.fateOf(p.whole.ByRef(c.ref))
 		if fate == queueStranded && !poll(ctx, c.emitterLoaded) {
 			return p.timeout(c)
 		}
@@ -138,7 +138,7 @@ func (p *pause) awaitQueues(ctx context.Context, emitters []*model.Node, complet
 
 		// Rows that a source waits for are not stranded, because it redelivers them. A changed view
 		// may then select others, of which the leader warns.
-		changes := model.PlanOf[model.Emitter](p.whole.ByRef[c.ref]).Changes != nil
+		changes := model.PlanOf[model.Emitter](p.whole.ByRef(c.ref)).Changes != nil
 		unqueued := o.Stalled && changes && c.activity().Has(runtime.Applying)
 		if fate == queueStranded && (o.Queued > 0 || unqueued) && p.givesUpOn(c, fate, o) {
 			return p.errNeedsSink(c, "only its present definition can write the rows that it has queued")
@@ -150,7 +150,7 @@ func (p *pause) awaitQueues(ctx context.Context, emitters []*model.Node, complet
 // givesUpOn reports whether the pause stops waiting for a sink. One that hangs may only be slow, so it gets more time
 // if it would otherwise never have the rows.
 func (p *pause) givesUpOn(c *component, fate queueFate, o *runtime.SinkObservation) bool {
-	plan := p.whole.ByRef[c.ref]
+	plan := p.whole.ByRef(c.ref)
 	writesLater := fate == queueDropped || fate == queueStranded && p.canRetire(c) || fate == queueRedirected &&
 		sameDestination(plan, p.scope.successor(plan))
 	if writesLater && o.Queued > 0 && (o.Failing || o.Slow || p.queuedDeadline.Left() <= 0) {
@@ -191,7 +191,7 @@ func (p *pause) canRetire(c *component) bool {
 	if c.x.built.Flushing || !p.whole.MayQueue(c.ref) {
 		return false
 	}
-	return !retired.Is(p.scope.successor(p.whole.ByRef[c.ref]).Definition)
+	return !retired.Is(p.scope.successor(p.whole.ByRef(c.ref)).Definition)
 }
 
 // errNeedsSink returns the error for an emitter that the change keeps, and whose sink it would have to wait for.

@@ -35,7 +35,7 @@ func newPauseScope(change *diff, level model.Level, relocation *registry.Domain)
 		// Acknowledgements cannot follow a move, so no row that has passed what moves may be retained.
 		moved := change.plans(action.stops)
 		for _, relay := range movedRelays(relocation, change.to) {
-			moved = append(moved, whole.Readers[relay]...)
+			moved = append(moved, whole.Readers(relay)...)
 		}
 		s.drained.include(whole.Downstream(moved), drainRetained)
 	}
@@ -44,7 +44,7 @@ func newPauseScope(change *diff, level model.Level, relocation *registry.Domain)
 	}
 	drained := make(map[*model.Node]bool, len(s.drained))
 	for ref := range s.drained {
-		drained[whole.ByRef[ref]] = true
+		drained[whole.ByRef(ref)] = true
 	}
 	s.drainedPlans = outline.Select(whole.UpstreamFirst, drained)
 	return s
@@ -56,14 +56,14 @@ func (s *pauseScope) involved() map[*model.Node]bool {
 	whole := s.from.whole
 	involved := make(map[*model.Node]bool)
 	for ref := range s.actions {
-		if plan := whole.ByRef[ref]; plan != nil {
+		if plan := whole.ByRef(ref); plan != nil {
 			involved[plan] = true
 		}
 	}
 	for _, plan := range s.drainedPlans {
 		involved[plan] = true
 		for _, relay := range outline.InputsOf(plan) {
-			for _, writer := range whole.Writers[relay] {
+			for _, writer := range whole.Writers(relay) {
 				involved[writer] = true
 			}
 		}
@@ -141,10 +141,10 @@ func (s *pauseScope) request(candidates map[*model.Node]bool) pauseplan.Request 
 		case r.Moves || !sendsStoredRows(plan):
 			continue
 		case a.drains() && s.drains(plan):
-			r.LastRelays = append(r.LastRelays, whole.Outputs[plan]...)
+			r.LastRelays = append(r.LastRelays, whole.Outputs(plan)...)
 		}
 		if s.actions[plan.Ref].inPlace() {
-			r.StoredRelays = slices.Concat(r.StoredRelays, outline.InputsOf(plan), whole.Outputs[plan])
+			r.StoredRelays = slices.Concat(r.StoredRelays, outline.InputsOf(plan), whole.Outputs(plan))
 		}
 	}
 	r.Restarting = slices.DeleteFunc(slices.Clone(r.Emitters), func(plan *model.Node) bool { return !s.restarts(plan) })
@@ -158,7 +158,7 @@ func (s *pauseScope) restarts(plan *model.Node) bool {
 
 // touchesPasses reports whether the pause drains a result table or one of its emitters.
 func (s *pauseScope) touchesPasses(table *model.Node) bool {
-	return s.drains(table) || slices.ContainsFunc(s.from.whole.Readers[table.Routes[0].Relay.Ref.Name], s.drains)
+	return s.drains(table) || slices.ContainsFunc(s.from.whole.Readers(table.Routes[0].Relay.Ref.Name), s.drains)
 }
 
 // beginsAtomicBackfill reports whether the change adds an emitter to a running result table, some emitter of

@@ -103,7 +103,7 @@ func TestWhatTravelsOnARelay(t *testing.T) {
 			sent = nil
 			b.Lineage.FailRows([]uint32{1}, bad)
 		}
-		c := (&spy{look: look}).attach(x.current().relays[port{relay: "outs"}].Owner)
+		c := (&spy{look: look}).attach(x.current().relays.At(port{relay: "outs"}).Owner)
 		for i := range 3 {
 			c.do(func() { sent = append(sent, time.Now().UnixNano()) })
 			src.Add(item("a", i+1))
@@ -145,7 +145,7 @@ func TestNoObjectExistsForARow(t *testing.T) {
 			n.define(short)
 			n.must(n.apply(n.puts("CREATE RELAY bare SCHEMA reading UNBRANCHED CAPACITY 2;", false)))
 			n.must(n.startDomain(false))
-			relay := n.e.execution(nodetest.Domain).current().relays[port{relay: "bare"}].Owner
+			relay := n.e.execution(nodetest.Domain).current().relays.At(port{relay: "bare"}).Owner
 			seen := 0
 			(&spy{look: func(b *batch.Batch) {
 				for i := range b.Low {

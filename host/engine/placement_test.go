@@ -74,7 +74,7 @@ func TestRelayExistsOnItsOwnerOnly(t *testing.T) {
 					t.Errorf("%s exports metric %d of the relay: %v", at.e.NodeName(), metric, !at.owner)
 				}
 			}
-			if x := at.e.execution(nodetest.Domain); (x != nil) != at.owner || x != nil && x.current().relays[port{relay: "ins"}].Observe().Consumers != 1 {
+			if x := at.e.execution(nodetest.Domain); (x != nil) != at.owner || x != nil && x.current().relays.At(port{relay: "ins"}).Observe().Consumers != 1 {
 				t.Errorf("%s: buffer and consumers", at.e.NodeName())
 			}
 			// Both know whose the relay is.

@@ -15,6 +15,7 @@ import (
 	"github.com/nervix-go/nervix/host/flow/relay/owner"
 	"github.com/nervix-go/nervix/host/flow/relay/remote"
 	"github.com/nervix-go/nervix/host/kernel/batch"
+	"github.com/nervix-go/nervix/host/kernel/hashtrie"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/model"
@@ -149,14 +150,14 @@ func (t *topology) links(previous *topology, changed map[ident.Name]*model.Relay
 			}
 			all[link{relay.Ref.Name, subtask, s, contract, from, to, d.Shard(from).OwnerEpoch, d.Shard(to).OwnerEpoch}] = true
 		}
-		for _, plan := range t.whole.Writers[relay.Ref.Name] {
+		for _, plan := range t.whole.Writers(relay.Ref.Name) {
 			for _, task := range outline.TasksOf(plan) {
 				for _, subtask := range written(plan, task.Subtask, relay) {
 					add(subtask, outbox, task)
 				}
 			}
 		}
-		for _, plan := range t.whole.Readers[relay.Ref.Name] {
+		for _, plan := range t.whole.Readers(relay.Ref.Name) {
 			for _, task := range outline.TasksOf(plan) {
 				for _, subtask := range model.Reads(task.Subtask, relay) {
 					add(subtask, inboxOf(plan), task)
@@ -181,13 +182,10 @@ func (x *execution) wireRelays(
 	previous, next *topology, changed map[ident.Name]*model.Relay, links map[link]bool,
 ) []port {
 	rewired := make(map[port]bool)
-	next.relays = maps.Clone(previous.relays)
-	if next.relays == nil {
-		next.relays = make(map[port]*buffer)
-	}
+	next.relays = previous.relays
 	for name := range changed {
 		for _, p := range previous.portsOf(name) {
-			delete(next.relays, p)
+			next.relays.Delete(p)
 			rewired[p] = true
 		}
 	}
@@ -199,8 +197,8 @@ func (x *execution) wireRelays(
 		}
 		for _, subtask := range ident.Subtasks(relay.Parallelism) {
 			if p := next.portOf(relay, subtask, outbox); p.side == home {
-				next.relays[p] = x.wireBuffer(previous, relay, p)
-				next.relays[p].SetDiscarding(relay.OfView && len(next.whole.Readers[p.relay]) == 0)
+				next.relays.Set(p, x.wireBuffer(previous, relay, p))
+				next.relays.At(p).SetDiscarding(relay.OfView && len(next.whole.Readers(p.relay)) == 0)
 				rewired[p] = true
 			}
 		}
@@ -210,29 +208,20 @@ func (x *execution) wireRelays(
 		if l.To == next.shard {
 			p = l.target()
 		}
-		if next.relays[p] == nil {
-			next.relays[p] = x.wireBuffer(previous, next.graph.Relay(l.Relay), p)
-			next.relays[p].SetDiscarding(false) // it may have been the home
+		if next.relays.At(p) == nil {
+			next.relays.Set(p, x.wireBuffer(previous, next.graph.Relay(l.Relay), p))
+			next.relays.At(p).SetDiscarding(false) // it may have been the home
 			rewired[p] = true
 		}
 	}
 	return slices.Collect(maps.Keys(rewired))
 }
 
-// findHomes returns topology.homes. Only the changed relays differ from previous, which may be nil.
-func (t *topology) findHomes(
-	previous map[ident.Name][]*owner.Owner, changed map[ident.Name]*model.Relay,
-) map[ident.Name][]*owner.Owner {
-	homes := maps.Clone(previous)
-	if homes == nil {
-		homes = make(map[ident.Name][]*owner.Owner)
-	}
-	for name := range changed {
-		delete(homes, name)
-		for _, p := range t.portsOf(name) {
-			if p.side == home {
-				homes[name] = append(homes[name], t.relays[p].Owner)
-			}
+// homesOf returns the buffers of those subtasks of a relay that the shard owns.
+func (t *topology) homesOf(relay ident.Name) (homes []*owner.Owner) {
+	for _, p := range t.portsOf(relay) {
+		if p.side == home {
+			homes = append(homes, t.relays.At(p).Owner)
 		}
 	}
 	return homes
@@ -246,7 +235,7 @@ func (t *topology) portsOf(name ident.Name) (ports []port) {
 	}
 	for _, subtask := range ident.Subtasks(relay.Parallelism) {
 		for s := home; s <= detachedInbox; s++ {
-			if p := (port{name, subtask, s}); t.relays[p] != nil {
+			if p := (port{name, subtask, s}); t.relays.At(p) != nil {
 				ports = append(ports, p)
 			}
 		}
@@ -267,12 +256,12 @@ func changedRelays(previous, next *topology) map[ident.Name]*model.Relay {
 	}
 	oldPlans, newPlans := model.Difference(previous.whole.Plans, next.whole.Plans)
 	log := writeLogKey.In(next.graph.Domain)
-	keepsLog := previous.whole.ByRef[log] != nil && next.whole.ByRef[log] != nil
+	keepsLog := previous.whole.ByRef(log) != nil && next.whole.ByRef(log) != nil
 	for _, plan := range append(oldPlans, newPlans...) {
 		if keepsLog && ast.IsWriteLog(plan.Definition) { // it gains and loses a route only with the relay
 			continue
 		}
-		for _, name := range slices.Concat(outline.InputsOf(plan), previous.whole.Outputs[plan], next.whole.Outputs[plan]) {
+		for _, name := range slices.Concat(outline.InputsOf(plan), previous.whole.Outputs(plan), next.whole.Outputs(plan)) {
 			changed[name] = next.graph.Relay(name)
 		}
 	}
@@ -289,9 +278,9 @@ func (x *execution) wireBuffer(previous *topology, relay *model.Relay, p port) *
 	}
 	// Producers cannot change their buffer while a batch waits for admission. So the buffer changes its
 	// side instead, when the relay moves away from them.
-	b := previous.relays[p]
+	b := previous.relays.At(p)
 	if b == nil && p.side <= outbox {
-		b = cmp.Or(previous.relays[port{p.relay, p.subtask, home}], previous.relays[port{p.relay, p.subtask, outbox}])
+		b = cmp.Or(previous.relays.At(port{p.relay, p.subtask, home}), previous.relays.At(port{p.relay, p.subtask, outbox}))
 	}
 	if b == nil {
 		tracks := new(atomic.Bool)
@@ -303,7 +292,7 @@ func (x *execution) wireBuffer(previous *topology, relay *model.Relay, p port) *
 			return x.clock.Now()
 		}
 		b = &buffer{owner.New(c), remote.NewEncoder(formatOf(relay)), tracks}
-	} else if old, moved := previous.graph.Relay(p.relay), previous.relays[p] == nil; moved || !old.Same(relay) {
+	} else if old, moved := previous.graph.Relay(p.relay), previous.relays.At(p) == nil; moved || !old.Same(relay) {
 		b.SetBranching(c.TTL, c.MaxInstances, !moved && old.Branch.SameKeys(relay.Branch))
 		if moved || old.Contract() != relay.Contract() {
 			b = &buffer{b.Owner, remote.NewEncoder(formatOf(relay)), b.tracks}
@@ -319,24 +308,24 @@ func (x *execution) wireBuffer(previous *topology, relay *model.Relay, p port) *
 
 // routesOf returns a route into each buffer that a component writes to, reusing those of its
 // predecessor in the previous topology, which may be nil.
-func (t *topology) routesOf(c, old *component) map[route]*owner.Producer {
-	routes, relays := make(map[route]*owner.Producer), t.whole.Outputs[c.plan]
+func (t *topology) routesOf(c, old *component) (routes hashtrie.Map[route, *owner.Producer]) {
+	relays := t.whole.Outputs(c.plan)
 	if continuesWriteLog(old, c) {
 		var outdated []ident.Name
 		outdated, relays = outline.ChangedRoutes(old.plan, c.plan)
-		routes = maps.Clone(old.outputs)
+		routes = old.outputs
 		for _, name := range outdated {
-			delete(routes, route{relay: name}) // the log cannot write to a parallel relay
+			routes.Delete(route{relay: name}) // the log cannot write to a parallel relay
 		}
 	}
 	for _, name := range relays {
 		relay := t.graph.Relay(name)
 		for _, subtask := range written(c.plan, c.task.Subtask, relay) {
 			r := route{name, subtask}
-			if old != nil && old.outputs[r] != nil {
-				routes[r] = old.outputs[r]
+			if old != nil && old.outputs.At(r) != nil {
+				routes.Set(r, old.outputs.At(r))
 			} else {
-				routes[r] = t.relays[t.portOf(relay, subtask, outbox)].NewProducer()
+				routes.Set(r, t.relays.At(t.portOf(relay, subtask, outbox)).NewProducer())
 			}
 		}
 	}
@@ -375,7 +364,7 @@ func (t *topology) subscribe(c *component) {
 	for i, from := range c.plan.Inputs {
 		var buffers []*owner.Owner
 		for _, subtask := range model.Reads(c.task.Subtask, from.Relay) {
-			buffers = append(buffers, t.relays[t.portOf(from.Relay, subtask, inboxOf(c.plan))].Owner)
+			buffers = append(buffers, t.relays.At(t.portOf(from.Relay, subtask, inboxOf(c.plan))).Owner)
 		}
 		if i == len(c.inputs) {
 			c.inputs = append(c.inputs, c.newInput(i))

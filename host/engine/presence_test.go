@@ -14,6 +14,7 @@ import (
 	"github.com/nervix-go/nervix/host/flow/branch"
 	"github.com/nervix-go/nervix/host/flow/relay/owner"
 	"github.com/nervix-go/nervix/host/kernel/batch"
+	"github.com/nervix-go/nervix/host/kernel/hashtrie"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/lineage"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
@@ -41,7 +42,7 @@ func TestOwnerCountsBranchesOfAllProducers(t *testing.T) {
 		sources := map[string]*nodetest.Source{"one": n.source("one"), "two": n.source("two"), "third": n.source("third")}
 		n.define(three)
 		n.must(n.startDomain(false))
-		all := n.e.execution(nodetest.Domain).current().relays[port{relay: "all"}].Owner
+		all := n.e.execution(nodetest.Domain).current().relays.At(port{relay: "all"}).Owner
 		send := func(producer, bed string) {
 			t.Helper()
 			sources[producer].Add(item(bed, 1))
@@ -123,7 +124,7 @@ func TestScansArePhysicalAndTTLIsDomainTime(t *testing.T) {
 			relay := owner.New(owner.Config{Capacity: 1, TTL: ttl, Now: func() (vtime.Logical, bool) {
 				return vtime.LogicalFromNS(int64(domain(time.Since(began)))), true
 			}})
-			x.publish(&topology{relays: map[port]*buffer{{relay: "r"}: {Owner: relay}}}, topologyChange{}, nil, nil)
+			x.publish(&topology{relays: hashtrie.Of(map[port]*buffer{{relay: "r"}: {Owner: relay}})}, topologyChange{}, nil, nil)
 			x.start(false, vtime.Boot{})
 			defer x.close(0)
 			boundary := ttl * rate.div / rate.mul
@@ -158,7 +159,7 @@ func TestBranchIsReleasedByTheFirstScan(t *testing.T) {
 		n.define(short)
 		pass(1234567 * time.Nanosecond)
 		n.must(n.startDomain(false))
-		began, ins := time.Now(), n.e.execution(nodetest.Domain).current().relays[port{relay: "ins"}].Owner
+		began, ins := time.Now(), n.e.execution(nodetest.Domain).current().relays.At(port{relay: "ins"}).Owner
 		for _, after := range []time.Duration{0, 37 * time.Millisecond, scanTick - 2*runtime.ImmediateWindow} {
 			pass(firstScan(time.Since(began)+1) - time.Since(began) + after)
 			src.Add(item("a", 1))

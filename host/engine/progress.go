@@ -60,7 +60,7 @@ func (e *Engine) Violations() (all []Violation) {
 				continue
 			}
 			v := Violation{Owner: t.graph.Catalog().Declared(plan.Ref), Message: plan.Message}
-			for _, c := range t.byRef[plan.Ref] {
+			for _, c := range t.byRef.At(plan.Ref) {
 				v.Rows += c.observe().State.Rows
 			}
 			if v.Rows > 0 {
@@ -114,7 +114,7 @@ func (p *Progress) add(x *execution) {
 		// A successor writes only after the leader has dropped its predecessor. A pause hides a queue from Activity.
 		predecessor := t.graph.Emitter(c.ref.Name).Predecessor
 		p.Busy = p.Busy || !endless && (predecessor != "" || o.Queued > 0)
-		for _, old := range t.byRef[ident.Ref{Domain: c.ref.Domain, Kind: ident.KindEmitter, Name: predecessor}] {
+		for _, old := range t.byRef.At(ident.Ref{Domain: c.ref.Domain, Kind: ident.KindEmitter, Name: predecessor}) {
 			if pending := old.observe().Sink.Pending; pending.Count > 0 {
 				p.Failing = old.ref.String() + ": " + pending.Reason
 			}

@@ -10,6 +10,7 @@ import (
 	"github.com/nervix-go/nervix/host/engine/grouping"
 	"github.com/nervix-go/nervix/host/engine/outline"
 	"github.com/nervix-go/nervix/host/flow/epoch"
+	"github.com/nervix-go/nervix/host/kernel/hashtrie"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
@@ -36,12 +37,12 @@ func (x *execution) newRegion() *region.Region {
 // operators that get all their rows from it or from constants. Those behind an ingestor commit alone, so
 // that each can delay its commits during a backlog. Only the candidates are sure to be covered.
 func regionPlans(whole *outline.Outline, candidates []*model.Node) map[*model.Node]bool {
-	if log := whole.ByRef[writeLogKey.In(whole.Graph.Domain)]; log == nil || !ast.IsWriteLog(log.Definition) {
+	if log := whole.ByRef(writeLogKey.In(whole.Graph.Domain)); log == nil || !ast.IsWriteLog(log.Definition) {
 		return nil
 	}
 	joins := make(map[*model.Node]bool)
 	writtenOutside := func(relay ident.Name) bool {
-		return slices.ContainsFunc(whole.Writers[relay], func(writer *model.Node) bool { return !joins[writer] })
+		return slices.ContainsFunc(whole.Writers(relay), func(writer *model.Node) bool { return !joins[writer] })
 	}
 	for _, plan := range whole.Upstream(candidates) {
 		suits := regionKinds[plan.Ref.Kind] && ast.IsGenerated(plan.Definition) && !grouping.FollowsWatermark(plan)
@@ -55,10 +56,7 @@ func regionPlans(whole *outline.Outline, candidates []*model.Node) map[*model.No
 func (t *topology) internalRelays(
 	previous region.Relays, links map[link]bool, relays map[ident.Name]*model.Relay, changed []*component,
 ) region.Relays {
-	internal := maps.Clone(previous)
-	if internal == nil {
-		internal = make(region.Relays)
-	}
+	internal := previous
 	stale := make(map[ident.Name]bool, len(relays))
 	markStale := func(names []ident.Name) {
 		for _, name := range names {
@@ -69,19 +67,19 @@ func (t *topology) internalRelays(
 	for _, c := range changed {
 		// A write log that keeps running gains and loses a route only with the relay.
 		if !ast.IsWriteLog(c.plan.Definition) || slices.Contains(t.added, c) {
-			markStale(t.whole.Outputs[c.plan])
+			markStale(t.whole.Outputs(c.plan))
 		}
 	}
 	affected := t.plansOf(changed)
 	for relay := range stale {
-		affected = append(affected, t.whole.Writers[relay]...)
+		affected = append(affected, t.whole.Writers(relay)...)
 	}
 	affected = t.whole.Upstream(affected)
 	for _, plan := range affected {
 		markStale(outline.InputsOf(plan))
 	}
 	for relay := range stale {
-		delete(internal, relay)
+		internal.Delete(relay)
 	}
 
 	linked := make(map[ident.Name]bool)
@@ -89,42 +87,59 @@ func (t *topology) internalRelays(
 		linked[l.Relay] = true
 	}
 	leaks := func(reader *model.Node) bool {
-		if slices.ContainsFunc(t.byRef[reader.Ref], func(c *component) bool { return c.region == nil }) {
+		if slices.ContainsFunc(t.byRef.At(reader.Ref), func(c *component) bool { return c.region == nil }) {
 			return true
 		}
 		passesRows := !grouping.HoldsRows(reader)
-		return passesRows && slices.ContainsFunc(t.whole.Outputs[reader], func(r ident.Name) bool { return !internal[r] })
+		return passesRows && slices.ContainsFunc(t.whole.Outputs(reader), func(r ident.Name) bool { return !internal.Has(r) })
 	}
 
 	// Readers are decided before their writers. Only relays of changes qualify, because a client can
 	// subscribe to the relay of an append-only view at any time.
 	for _, c := range slices.Backward(t.running(affected)) {
-		for i := 0; c.region != nil && i < len(c.plan.Routes); i++ {
-			relay := c.plan.Routes[i].Relay
-			if !stale[relay.Ref.Name] {
-				continue
-			}
+		if c.region == nil {
+			continue
+		}
+		for _, relay := range t.routedRelays(c.plan, stale) {
 			_, weighted := relay.Schema.Index(model.WeightField)
 			private := (weighted || ast.IsWriteLog(c.plan.Definition)) && !linked[relay.Ref.Name]
-			if private && !slices.ContainsFunc(t.whole.Readers[relay.Ref.Name], leaks) {
-				internal[relay.Ref.Name] = true
+			if private && !slices.ContainsFunc(t.whole.Readers(relay.Ref.Name), leaks) {
+				internal.Set(relay.Ref.Name, true)
 			}
 		}
 	}
 	return internal
 }
 
+// routedRelays returns the relays in a set that the routes of an operator lead to.
+func (t *topology) routedRelays(plan *model.Node, set map[ident.Name]bool) (relays []*model.Relay) {
+	if ast.IsWriteLog(plan.Definition) { // it has many routes, and no other outputs
+		for name := range set {
+			if slices.Contains(t.whole.Writers(name), plan) {
+				relays = append(relays, t.graph.Relay(name))
+			}
+		}
+		return relays
+	}
+	for _, route := range plan.Routes {
+		if set[route.Relay.Ref.Name] {
+			relays = append(relays, route.Relay)
+		}
+	}
+	return relays
+}
+
 // narrowRegion must precede the switch to a topology. If a relay stops being internal, it waits until the
 // rows on their way to it are durable.
 func (x *execution) narrowRegion(previous, next *topology) error {
 	narrows := false
-	for relay := range previous.internal {
-		narrows = narrows || !next.internal[relay] && next.graph.Relay(relay) != nil
+	for relay := range hashtrie.Changed(previous.internal, next.internal) {
+		narrows = narrows || !next.internal.Has(relay) && next.graph.Relay(relay) != nil
 	}
 	if !narrows {
 		return nil
 	}
-	x.region.SetInternal(nil)
+	x.region.SetInternal(region.Relays{})
 	durable := make(chan struct{})
 	if !x.region.Sync(func() { close(durable) }) {
 		return nil
@@ -139,14 +154,14 @@ func (t *topology) groupsInRegion(groups []*epoch.Group) (ids []epoch.GroupID) {
 	inRegion := func(c *component) bool { return c.region != nil }
 	isMember := func(name ident.Name) bool {
 		for kind := range regionKinds {
-			if slices.ContainsFunc(t.byRef[ident.Ref{Domain: t.domain.Name, Kind: kind, Name: name}], inRegion) {
+			if slices.ContainsFunc(t.byRef.At(ident.Ref{Domain: t.domain.Name, Kind: kind, Name: name}), inRegion) {
 				return true
 			}
 		}
 		return false
 	}
 	for _, g := range groups {
-		for name := range g.Operators {
+		for name := range g.Operators.Keys() {
 			if isMember(name) {
 				ids = append(ids, g.ID)
 				break

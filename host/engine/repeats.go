@@ -30,7 +30,7 @@ func (t *topology) repeatingEmitters() []ident.Ref {
 		if t.graph.Emitter(ref.Name).Sink.ExactlyOnce {
 			return false // an earlier execution may have written them
 		}
-		local := t.byRef[ref]
+		local := t.byRef.At(ref)
 		allLocal := len(local) == len(t.graph.Tasks(ref))
 		return allLocal && !slices.ContainsFunc(local, func(c *component) bool { return c.totals().sent > 0 })
 	})

@@ -203,7 +203,7 @@ func (r *Report) addToView(t *topology, c *component, n runtime.Counts) {
 		return roleOf(writer) != source && ast.OwnerOf(writer.Definition) == owner
 	}
 	for i, input := range c.plan.Inputs {
-		if !slices.ContainsFunc(t.whole.Writers[input.Relay.Ref.Name], isInner) {
+		if !slices.ContainsFunc(t.whole.Writers(input.Relay.Ref.Name), isInner) {
 			view.Received += n.Received[i].Rows
 		}
 	}

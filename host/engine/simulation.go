@@ -134,7 +134,7 @@ func (e *Engine) StepClock(ctx context.Context, step func()) error {
 	step()
 	e.eachHealthy(func(x *execution) {
 		t := x.current()
-		for _, r := range t.relays {
+		for _, r := range t.relays.All() {
 			r.Scan()
 		}
 		for _, c := range t.components {

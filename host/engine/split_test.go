@@ -56,7 +56,7 @@ func TestBatchIsEncodedOnceForAllNodes(t *testing.T) {
 		program := short + tapOn("a", "outs") + tapOn("b", "outs") + tapOn("c", "outs") + tapOn("d", "outs")
 		c.spread(program, places{"sink": {2}, "a": {2}, "b": {2}, "c": {3}, "d": {3}})
 		pass(time.Second)
-		b := c.engines[1].execution(nodetest.Domain).current().relays[port{relay: "outs"}]
+		b := c.engines[1].execution(nodetest.Domain).current().relays.At(port{relay: "outs"})
 		admitted := b.Observe().Batches
 		if encoded := b.encoder.Encoded(); encoded != admitted || len(c.emitted()) != 5*200 {
 			t.Errorf("admitted %d batches, encoded %d, emitted %d rows", admitted, encoded, len(c.emitted()))
@@ -535,7 +535,7 @@ CREATE RESULT TABLE stored FROM weights KEY n TO changes SET _op = input._op, n 
 		c.must(c.alter(model.LevelEntityPause, view))
 		pass(time.Minute)
 		// Like the relay of a view, it discards rows while it has no reader.
-		c.engines[2].executionsOf(nodetest.Domain)[0].current().relays[port{relay: "changes"}].SetDiscarding(true)
+		c.engines[2].executionsOf(nodetest.Domain)[0].current().relays.At(port{relay: "changes"}).SetDiscarding(true)
 
 		c.lagging = 2
 		c.must(c.alter(model.LevelEntityPause, view+replace(t, emitter, "'out'", "'other'")))

@@ -44,8 +44,8 @@ func TestNeitherBatchesNorAcknowledgementsAreStored(t *testing.T) {
 			if o := x.current().withRole(source)[0].observe().Source; o.Unresolved < min(rows+1, 7) || len(src.Acks()) != 0 {
 				t.Fatalf("%d rows are unresolved, acknowledged %v", o.Unresolved, src.Acks())
 			}
-			if rows > 20 && (x.current().relays[port{relay: "ins"}].Observe().Depth != 2 || x.current().relays[port{relay: "ins"}].Observe().Waiting == 0 || x.current().relays[port{relay: "outs"}].Observe().Depth != 2) {
-				t.Fatalf("%+v\n%+v", x.current().relays[port{relay: "ins"}].Observe(), x.current().relays[port{relay: "outs"}].Observe())
+			if rows > 20 && (x.current().relays.At(port{relay: "ins"}).Observe().Depth != 2 || x.current().relays.At(port{relay: "ins"}).Observe().Waiting == 0 || x.current().relays.At(port{relay: "outs"}).Observe().Depth != 2) {
+				t.Fatalf("%+v\n%+v", x.current().relays.At(port{relay: "ins"}).Observe(), x.current().relays.At(port{relay: "outs"}).Observe())
 			}
 			if !bytes.Equal(stored.EncodeSnapshot(n.state), replicated) {
 				t.Error("rows changed the replicated state")

@@ -8,8 +8,8 @@ import (
 	"sync"
 
 	"github.com/nervix-go/nervix/host/engine/outline"
-	"github.com/nervix-go/nervix/host/flow/relay/owner"
 	"github.com/nervix-go/nervix/host/flow/relay/remote"
+	"github.com/nervix-go/nervix/host/kernel/hashtrie"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/operator/region"
@@ -28,22 +28,22 @@ type topology struct {
 	// unmoved is the result of keepsPlacement for the previous topology and this one.
 	unmoved bool
 
-	relays     map[port]*buffer
+	relays     buffers
 	outlets    map[link]remote.Outlet
 	inlets     map[link]*remote.Inlet
 	components []*component // by kind, name and subtask
 	added      []*component // those that the previous topology did not have
 
-	// homes has the buffers of the subtasks that the shard owns, by relay.
-	homes map[ident.Name][]*owner.Owner
 	// internal has the relays whose rows stay in the region.
 	internal region.Relays
 
-	byRef map[ident.Ref][]*component // the subtasks of each operator; set by index
+	byRef hashtrie.Map[ident.Ref, []*component] // the subtasks of each operator; set by index
 	// ordered computes upstreamFirst once, because most topologies of a busy catalog never need it. It is
 	// set by index, and nil for an empty topology.
 	ordered func() []*component
 }
+
+type buffers = hashtrie.Map[port, *buffer]
 
 // topologyChange lists what two consecutive topologies do not share.
 type topologyChange struct {
@@ -75,15 +75,12 @@ func keepsPlacement(previous, next *registry.Domain) bool {
 }
 
 func (t *topology) index(previous *topology, replaced, changed []*component) {
-	t.byRef = maps.Clone(previous.byRef)
-	if t.byRef == nil {
-		t.byRef = make(map[ident.Ref][]*component, len(changed))
-	}
+	t.byRef = previous.byRef
 	for _, c := range replaced {
-		delete(t.byRef, c.ref)
+		t.byRef.Delete(c.ref)
 	}
 	for _, c := range changed {
-		t.byRef[c.ref] = append(t.byRef[c.ref], c)
+		t.byRef.Set(c.ref, append(t.byRef.At(c.ref), c))
 	}
 	t.ordered = sync.OnceValue(func() []*component { return t.running(t.whole.UpstreamFirst) })
 }
@@ -98,7 +95,7 @@ func (t *topology) upstreamFirst() []*component {
 
 // find returns the component that runs a subtask, or nil.
 func (t *topology) find(task ident.Task) *component {
-	for _, c := range t.byRef[task.Ref] {
+	for _, c := range t.byRef.At(task.Ref) {
 		if c.task == task {
 			return c
 		}
@@ -112,7 +109,7 @@ func (t *topology) holds(task ident.Task) bool { return t.domain.ShardOfTask(tas
 // running returns the components of some operators, in the same order.
 func (t *topology) running(plans []*model.Node) (components []*component) {
 	for _, plan := range plans {
-		components = append(components, t.byRef[plan.Ref]...)
+		components = append(components, t.byRef.At(plan.Ref)...)
 	}
 	return components
 }
@@ -120,7 +117,7 @@ func (t *topology) running(plans []*model.Node) (components []*component) {
 // plansOf returns the operators of some components.
 func (t *topology) plansOf(components []*component) (plans []*model.Node) {
 	for _, c := range components {
-		plans = append(plans, t.whole.ByRef[c.ref])
+		plans = append(plans, t.whole.ByRef(c.ref))
 	}
 	return plans
 }
@@ -149,7 +146,7 @@ func (t *topology) withRole(r role) (components []*component) {
 
 // owned yields the subtasks of relays that the shard owns.
 func (t *topology) owned(yield func(port, *buffer) bool) {
-	for p, b := range t.relays {
+	for p, b := range t.relays.All() {
 		if p.side == home && !yield(p, b) {
 			return
 		}

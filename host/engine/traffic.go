@@ -223,9 +223,14 @@ func (x *execution) publish(
 	kept := make(map[*instance]keptEdges)
 	for _, c := range change.replaced {
 		kept[c.instance] = keptEdgesOf(c, next.find(c.task))
+		if slices.ContainsFunc(kept[c.instance].tail, func(e *edge) bool { return e.stored+e.rows > 0 }) {
+			h.storesDue = 2 // they get other indexes
+		}
 		c.eachEdgeExcept(kept[c.instance], func(e *edge, counter uint64) {
 			e.count(counter)
-			h.storesDue = 2
+			if e.stored+e.rows > 0 {
+				h.storesDue = 2
+			}
 			previous[endpoints(e.name)] = append(previous[endpoints(e.name)], e)
 		})
 	}
@@ -247,12 +252,12 @@ func (x *execution) publish(
 		h.depths = make(map[port]*depthHistory)
 	}
 	for _, p := range change.rewired {
-		if p.side != home || next.relays[p] == nil {
+		if p.side != home || next.relays.At(p) == nil {
 			delete(h.depths, p)
 			continue
 		}
 		h.depths[p] = cmp.Or(h.depths[p], new(depthHistory))
-		h.depths[p].relay = next.relays[p]
+		h.depths[p].relay = next.relays.At(p)
 	}
 	x.topology.Store(next)
 	x.changedAt.Store(osclock.Mono().NS())
@@ -296,7 +301,7 @@ func (x *execution) isQuietLocked() bool {
 	before := h.inletBatches
 	h.inletBatches = 0
 	for l := range t.inlets {
-		h.inletBatches += t.relays[l.target()].Depths().Count
+		h.inletBatches += t.relays.At(l.target()).Depths().Count
 	}
 	quiet := x.schedule.topology == t && h.inletBatches == before && h.storesDue == 0 && h.quietSamples <= maxQuietSamples
 	for i := 0; quiet && i < len(x.schedule.components); i++ {

@@ -24,12 +24,13 @@ func (x *execution) upkeep() {
 		return
 	}
 	now, t := osclock.Mono(), x.current()
+	x.schedule.follow(t) // first, so that a change does not cause a sample of all components
 	sampledAll := x.sampleTraffic(now)
 	components, relays := x.schedule.next(t, sampledAll)
 	x.tickHub(relays, now)
 	x.epochs.Tick()
 	x.epochs.checkOverflow(relays, now)
-	for _, r := range relays {
+	for _, r := range relays.All() {
 		r.Touch(now.NS())
 		r.Scan()
 	}
@@ -60,22 +61,20 @@ type upkeepSchedule struct {
 	rounds   int
 	// components and relays have those that were not idle at the last check.
 	components []*component
-	relays     map[port]*buffer
+	relays     buffers
 }
 
 // next returns the parts of the current topology to visit in a round. sampledAll means that other
 // components may be idle now.
-func (s *upkeepSchedule) next(t *topology, sampledAll bool) ([]*component, map[port]*buffer) {
+func (s *upkeepSchedule) next(t *topology, sampledAll bool) ([]*component, buffers) {
 	s.rounds++
 	if len(t.components) < minScheduledComponents {
 		*s = upkeepSchedule{}
 		return t.components, t.relays
 	}
-	switch {
-	case sampledAll, s.topology == nil, s.topology != t && !t.unmoved:
+	s.follow(t)
+	if sampledAll || s.topology != t {
 		s.findActive(t)
-	case s.topology != t:
-		s.followChange(t)
 	}
 	if s.rounds%upkeepsPerIdleVisit == 0 {
 		return t.components, t.relays
@@ -93,18 +92,21 @@ func (s *upkeepSchedule) findActive(t *topology) {
 			s.components = append(s.components, c)
 		}
 	}
-	s.relays = make(map[port]*buffer)
-	for p, r := range t.relays {
+	s.relays = buffers{}
+	for p, r := range t.relays.All() {
 		if !r.Idle() {
-			s.relays[p] = r
+			s.relays.Set(p, r)
 		}
 	}
 }
 
-// followChange switches to a later topology without checking the idle components again. The changed
-// components count as active. A new relay counts as idle, and the next sample of all components
+// follow switches to a later topology if that is possible without checking the idle components again. The
+// changed components count as active. A new relay counts as idle, and the next sample of all components
 // notices its rows.
-func (s *upkeepSchedule) followChange(t *topology) {
+func (s *upkeepSchedule) follow(t *topology) {
+	if s.topology == nil || s.topology == t || !t.unmoved {
+		return
+	}
 	_, changed := model.Difference(s.topology.components, t.components)
 	s.topology = t
 	s.components = slices.DeleteFunc(s.components, func(c *component) bool { return t.find(c.task) != c })
@@ -112,10 +114,11 @@ func (s *upkeepSchedule) followChange(t *topology) {
 		c.unscheduled.Store(false)
 		s.components = append(s.components, c)
 	}
-	for p := range s.relays {
-		s.relays[p] = t.relays[p]
-		if s.relays[p] == nil {
-			delete(s.relays, p)
+	for p, old := range s.relays.All() {
+		if b := t.relays.At(p); b == nil {
+			s.relays.Delete(p)
+		} else if b != old {
+			s.relays.Set(p, b)
 		}
 	}
 }

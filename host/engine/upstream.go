@@ -29,31 +29,32 @@ func (s site) upstream() origin.Upstream { return s.x.hub.Upstream(s.task) }
 func (x *execution) connectUpstream(previous, next *topology, replaced []*component) error {
 	feeds := next.graph.Feeds()
 	if next.domain.Split() {
-		feeds = maps.Clone(feeds)
-		maps.DeleteFunc(feeds, func(ref ident.Ref, _ *model.Feed) bool { return next.byRef[ref] == nil })
+		for ref := range feeds.Keys() {
+			if !next.byRef.Has(ref) {
+				feeds.Delete(ref)
+			}
+		}
 	}
 	ingestors := make(map[ident.Ref]bool)
 	for _, plan := range model.Plans[model.Ingestor](next.graph) {
 		ingestors[plan.Ref] = true
 	}
-	stopped := make(map[ident.Task]bool)
+	var stopped []ident.Task
 	for _, old := range replaced {
 		if c := next.find(old.task); c == nil || c.instance != old.instance {
-			stopped[old.task] = true
+			stopped = append(stopped, old.task)
 		}
 	}
 	oldPlans, _ := model.Difference(previous.whole.Plans, next.whole.Plans)
 	rescales := slices.ContainsFunc(oldPlans, func(old *model.Node) bool {
-		plan := next.whole.ByRef[old.Ref]
+		plan := next.whole.ByRef(old.Ref)
 		return plan != nil && plan.Parallelism != old.Parallelism
 	})
 	x.hub.SetFeeds(upstream.Feeds{
 		ByOperator: feeds, Ingestors: ingestors, Tasks: next.graph.Tasks, Local: next.holds,
 		Windowed: next.graph.WindowedRelays(), Tables: next.graph.TimedTables(),
-		LagOf: func(task ident.Task) origin.Lag { return x.lagOf(next.find(task)) },
-		Kept:  func(task ident.Task) bool { return !stopped[task] },
-
-		SameTasks: next.unmoved && !rescales,
+		LagOf:   func(task ident.Task) origin.Lag { return x.lagOf(next.find(task)) },
+		Stopped: stopped, SameTasks: next.unmoved && !rescales,
 	})
 	if err := x.trackIngestors(next, trackedIngestors(next.graph)); err != nil {
 		return err
@@ -68,7 +69,7 @@ func trackedIngestors(graph *model.Graph) map[ident.Ref]bool {
 	if len(graph.OfKind(ident.KindIngestor)) == 0 {
 		return tracked
 	}
-	for _, feed := range graph.Feeds() {
+	for _, feed := range graph.Feeds().All() {
 		for _, ref := range feed.Producers {
 			if ref.Kind == ident.KindIngestor {
 				tracked[ref] = true
@@ -96,7 +97,7 @@ func (p *pause) awaitUntracked(ctx context.Context, change shardChange) {
 	x, t := change.x, change.from
 	var sources []*component
 	for ref := range trackedIngestors(change.to) {
-		for _, c := range t.byRef[ref] {
+		for _, c := range t.byRef.At(ref) {
 			plan := t.graph.Ingestor(ref.Name)
 			if plan == nil || x.hub.Source(c.task) != nil {
 				continue
@@ -128,7 +129,7 @@ func (e *Engine) sequenced(plan *model.Ingestor) bool {
 // counting returns the reason why an operator with keyed state may count a row more than once, or may
 // have done so. It returns "" if the operator counts exactly.
 func (in inspection) counting(ref ident.Ref) string {
-	feed := in.graph.Feeds()[ref]
+	feed := in.graph.Feeds().At(ref)
 	if feed == nil {
 		return ""
 	}

@@ -39,13 +39,13 @@ func tableOf(c *component) versioned.Table { return versioned.TableOf(c.op.(vers
 // not answered. split is passQuery.Split.
 func (x *execution) askPass(ctx context.Context, reader ident.Ref, split bool) (units []exactlyonce.PassProgress) {
 	t := x.current()
-	plan := t.whole.ByRef[reader]
+	plan := t.whole.ByRef(reader)
 	// A dropped or detached emitter has no passes, so nothing is worth waiting for.
 	if plan == nil || len(t.whole.TablesOf(plan)) == 0 {
 		return make([]exactlyonce.PassProgress, 1)
 	}
 	byNode := make(map[ident.Node][]ident.Task)
-	for _, table := range t.whole.Writers[plan.Inputs[0].Relay.Ref.Name] {
+	for _, table := range t.whole.Writers(plan.Inputs[0].Relay.Ref.Name) {
 		if table.Ref.Kind != ident.KindResultTable {
 			continue
 		}
@@ -125,7 +125,7 @@ func (p *pause) finishPasses(ctx context.Context, tables []*model.Node) {
 		poll(ctx, func() bool {
 			sent := tableOf(c).PassesSent()
 			if sent && p.scope.beginsAtomicBackfill(c.plan) { // a backfill waits for acknowledgements
-				flushAll(p.running(p.whole.Readers[c.plan.Routes[0].Relay.Ref.Name]))
+				flushAll(p.running(p.whole.Readers(c.plan.Routes[0].Relay.Ref.Name)))
 				sent = tableOf(c).Delivered(last[c.ref.Name])
 			}
 			if !sent {

@@ -14,6 +14,7 @@ import (
 	"github.com/nervix-go/nervix/host/flow/relay/owner"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/operator/runtime"
 	"github.com/nervix-go/nervix/host/registry"
@@ -61,7 +62,7 @@ func (x *execution) install(d *registry.Domain, stopped func()) (err error) {
 	// stopped must stay stopped until then, because the successors open their sinks at once.
 	moveEnded := d.Relocation == nil || d.Relocation.Began != x.releasedFor
 	var surviving []operator.Stateful
-	for _, c := range t.components {
+	for _, c := range x.affectedBy(d) {
 		if c.released.Load() {
 			rewire = rewire || moveEnded
 		} else if stops := change.actions[c.ref].stops(); !stops && d.ShardOfTask(c.task) != t.shard {
@@ -110,6 +111,25 @@ func (x *execution) install(d *registry.Domain, stopped func()) (err error) {
 	return nil
 }
 
+// affectedBy returns the components that may have to follow a revision, or be unable to. The caller holds
+// x.changing.
+func (x *execution) affectedBy(d *registry.Domain) []*component {
+	t := x.current()
+	sameState := d.PositionEpoch == x.built.PositionEpoch && d.ClearingStarts() == x.built.ClearingStarts()
+	if !sameState || x.releasedFor != 0 || !keepsPlacement(t.domain, d) {
+		return t.components
+	}
+
+	// Keyed state depends only on the operator's definition. Checkpoints also follow resets.
+	plans := t.whole.Redefined(d)
+	for _, k := range ast.Kinds {
+		if k.State == ast.Checkpoints {
+			plans = append(plans, t.graph.OfKind(k.Kind)...)
+		}
+	}
+	return t.running(sortPlans(plans))
+}
+
 // stopDrained stops components and returns the errors of the sinks among them.
 func (x *execution) stopDrained(components []*component) error {
 	if len(components) == 0 {
@@ -148,7 +168,6 @@ func (x *execution) wire(change *diff, d *registry.Domain) error {
 		return err
 	}
 	rewired := x.wireRelays(previous, next, relays, links)
-	next.homes = next.findHomes(previous.homes, relays)
 	updates, err := x.wireComponents(change, next)
 	if err != nil {
 		return err
@@ -163,6 +182,7 @@ func (x *execution) wire(change *diff, d *registry.Domain) error {
 	// The switch happens between two tasks of every lane, so no batch sees a part of the change. New
 	// consumers are attached before old ones leave, so that no buffer is ever without one.
 	stored := x.earlierTraffic(next, changed)
+	difference := topologyChange{replaced, changed, rewired}
 	var unconnected error
 	var passed []model.LateInput
 	swap := func() {
@@ -173,27 +193,28 @@ func (x *execution) wire(change *diff, d *registry.Domain) error {
 			next.subscribe(c)
 		}
 		x.retireLinks(previous, next)
-		x.streams.feed.Connect(next.graph, next.homes)
-		x.publish(next, topologyChange{replaced, changed, rewired}, stored, updates)
+		x.streams.feed.Connect(next.graph, next.homesOf)
+		x.publish(next, difference, stored, updates)
 		if x.region != nil {
 			x.region.SetInternal(next.internal)
 		}
-		unconnected = cmp.Or(x.connectUpstream(previous, next, replaced), x.configureEpochs(next))
+		unconnected = cmp.Or(x.connectUpstream(previous, next, replaced), x.configureEpochs(next, difference))
 	}
 	if previous.domain == nil {
 		swap() // no lane has work yet
 	} else if err := x.exec.Exclusive(x.tasks.ctx, swap); err != nil {
 		return err
 	}
+	x.releasedFor = 0
 	x.markLateEmitters(passed)
 	kept := make(map[*owner.Owner]bool)
 	for _, p := range rewired {
-		if b := next.relays[p]; b != nil {
+		if b := next.relays.At(p); b != nil {
 			kept[b.Owner] = true
 		}
 	}
 	for _, p := range rewired {
-		if b := previous.relays[p]; b != nil && !kept[b.Owner] {
+		if b := previous.relays.At(p); b != nil && !kept[b.Owner] {
 			b.Close()
 		}
 	}
@@ -209,7 +230,7 @@ func (x *execution) wire(change *diff, d *registry.Domain) error {
 // wireComponents adds the subtasks of the shard to next. It returns the calls that reconfigure those
 // that continue.
 func (x *execution) wireComponents(change *diff, next *topology) (updates []func(), err error) {
-	unwired := change.unwired(next)
+	unwired := change.unwired(next, x.releasedFor != 0)
 	joinsRegion := regionPlans(next.whole, unwired)
 
 	// The other components continue with the same plans and the same buffers.
@@ -219,7 +240,7 @@ func (x *execution) wireComponents(change *diff, next *topology) (updates []func
 	}
 	next.components = make([]*component, 0, len(remaining)+len(unwired))
 	dropped, _ := model.Difference(change.from.whole.Plans, next.whole.Plans)
-	dropped = slices.DeleteFunc(dropped, func(plan *model.Node) bool { return next.whole.ByRef[plan.Ref] != nil })
+	dropped = slices.DeleteFunc(dropped, func(plan *model.Node) bool { return next.whole.ByRef(plan.Ref) != nil })
 	for _, plan := range sortPlans(slices.Concat(unwired, dropped)) {
 		before, _ := slices.BinarySearchFunc(remaining, plan.Ref, func(c *component, ref ident.Ref) int {
 			return outline.Compare(c.ref, ref)
@@ -229,7 +250,7 @@ func (x *execution) wireComponents(change *diff, next *topology) (updates []func
 		for len(remaining) > 0 && remaining[0].ref == plan.Ref {
 			remaining = remaining[1:]
 		}
-		if next.whole.ByRef[plan.Ref] == nil {
+		if next.whole.ByRef(plan.Ref) == nil {
 			continue
 		}
 
@@ -250,7 +271,7 @@ func (x *execution) wireComponents(change *diff, next *topology) (updates []func
 				if old != nil && old.created == c.created {
 					c.earlier, s.predecessor = old.totals(), old
 				}
-				for _, other := range change.from.byRef[former] {
+				for _, other := range change.from.byRef.At(former) {
 					if old == nil && other.created == c.created && other.task.Subtask.Count != task.Subtask.Count {
 						s.rescaled = append(s.rescaled, other.stateful())
 					}
@@ -274,18 +295,18 @@ func (x *execution) wireComponents(change *diff, next *topology) (updates []func
 }
 
 // unwired returns the operators of next that need other components than they have, in the order of its
-// plans. They may run in any shard.
-func (d *diff) unwired(next *topology) []*model.Node {
+// plans. They may run in any shard. released means that a relocation has stopped components.
+func (d *diff) unwired(next *topology, released bool) []*model.Node {
 	if !next.unmoved {
 		return next.whole.Plans
 	}
 	_, plans := model.Difference(d.from.whole.Plans, next.whole.Plans)
 	for ref := range d.actions {
-		plans = append(plans, next.whole.ByRef[ref])
+		plans = append(plans, next.whole.ByRef(ref))
 	}
 	for _, c := range d.from.components {
-		if c.released.Load() {
-			plans = append(plans, next.whole.ByRef[c.ref])
+		if released && c.released.Load() {
+			plans = append(plans, next.whole.ByRef(c.ref))
 		}
 	}
 	return sortPlans(slices.DeleteFunc(plans, func(plan *model.Node) bool { return plan == nil }))
@@ -320,9 +341,13 @@ func (s site) setup() runtime.Setup {
 	}
 	out.Targets = slices.Grow(out.Targets, len(plan.Routes))
 	for _, r := range plan.Routes {
-		out.Targets = append(out.Targets, runtime.Targets{Relay: s.target(r.Relay), Error: s.target(r.Policy.Relay)})
+		out.Targets = append(out.Targets, s.targets(r))
 	}
 	return out
+}
+
+func (s site) targets(r model.Route) runtime.Targets {
+	return runtime.Targets{Relay: s.target(r.Relay), Error: s.target(r.Policy.Relay)}
 }
 
 // target returns the operator's route into a relay, or nil if relay is nil.
@@ -331,11 +356,11 @@ func (s site) target(relay *model.Relay) runtime.Target {
 		return nil
 	}
 	if relay.Parallelism <= 1 {
-		return s.outputs[route{relay.Ref.Name, ident.Subtask{}}]
+		return s.outputs.At(route{relay.Ref.Name, ident.Subtask{}})
 	}
 	var all runtime.Scatter
 	for _, subtask := range written(s.plan, s.task.Subtask, relay) {
-		all = append(all, s.outputs[route{relay.Ref.Name, subtask}])
+		all = append(all, s.outputs.At(route{relay.Ref.Name, subtask}))
 	}
 	if len(all) == 1 {
 		return all[0]

@@ -316,19 +316,26 @@ func (d *diff) reroutesWriteLog(plan *model.Node) bool {
 func (d *diff) includeWriteLog(s scope, log *model.Node) {
 	s.include([]*model.Node{log}, drainInFlight)
 	next := d.successor(log)
-	nextRoutes := make(map[model.LoggedTable]int, len(next.Routes))
-	for i, table := range model.PlanOf[model.Expander](next).Logged {
-		nextRoutes[table] = i
+	before, after := model.PlanOf[model.Expander](log).Logged, model.PlanOf[model.Expander](next).Logged
+
+	// The routes at either end are usually the same.
+	head, tail := model.CommonRoutes(log.Routes, next.Routes)
+	if !slices.Equal(before[:head], after[:head]) || !slices.Equal(before[len(before)-tail:], after[len(after)-tail:]) {
+		head, tail = 0, 0
+	}
+	nextRoutes := make(map[model.LoggedTable]int)
+	for i := head; i < len(after)-tail; i++ {
+		nextRoutes[after[i]] = i
 	}
 	whole := d.from.whole
-	for i, table := range model.PlanOf[model.Expander](log).Logged {
+	for i := head; i < len(before)-tail; i++ {
 		relay := log.Routes[i].Relay
-		nextRoute, kept := nextRoutes[table]
+		nextRoute, kept := nextRoutes[before[i]]
 		switch {
 		case !kept:
-			s.include(whole.Downstream(whole.Readers[relay.Ref.Name]), drainInFlight)
+			s.include(whole.Downstream(whole.Readers(relay.Ref.Name)), drainInFlight)
 		case !log.Routes[i].SameRelays(next.Routes[nextRoute]):
-			s.include(whole.Readers[relay.Ref.Name], drainInFlight)
+			s.include(whole.Readers(relay.Ref.Name), drainInFlight)
 		}
 	}
 }

@@ -39,6 +39,9 @@ type Expander struct {
 	Letters *LetterStore
 	// Logged is nil unless the operator is the write log. It then has the table of each route.
 	Logged []LoggedTable
+	// routesDigest combines the routeDigest of all routes of the write log. lists is nil unless they are shared.
+	routesDigest Fingerprint
+	lists        *routeLists
 }
 
 func (n *node) expander() {

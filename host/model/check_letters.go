@@ -4,6 +4,7 @@ package model
 
 import (
 	"cmp"
+	"iter"
 	"slices"
 	"strings"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/sql/sqlapi"
 )
@@ -65,8 +67,8 @@ func (b *builder) applyErrorPolicies(planned []*Node) {
 		if !b.c.whole || !ast.IsGenerated(n.Definition) {
 			continue
 		}
-		for i := range n.Routes {
-			switch policy, to := errorPolicy(b.c.now, n.Definition, i); policy {
+		for i, policy := range errorPolicies(b.c.now, n) {
+			switch policy.kind {
 			case ast.PolicyIgnore:
 				n.Routes[i].Policy = Policy{Kind: PolicyIgnore}
 				n.Fingerprint = n.Fingerprint.with("ignore").with(i)
@@ -76,7 +78,7 @@ func (b *builder) applyErrorPolicies(planned []*Node) {
 					n.Fingerprint = n.Fingerprint.with("log").with(i)
 				}
 			case ast.PolicySendTo:
-				b.connectSender(n, i, to)
+				b.connectSender(n, i, policy.to)
 			}
 		}
 	}
@@ -221,4 +223,25 @@ func sensitiveCondition(span fault.Span) fault.Diagnostics {
 	return fault.Diagnostics{fault.At(fault.StageCheck, fault.ConstructSensitive, span,
 		"WHERE and ORDER BY cannot read a sensitive column, because the result would reveal its values",
 		"use other columns")}
+}
+
+// routePolicy has the results of errorPolicy.
+type routePolicy struct {
+	kind ast.Policy
+	to   ident.Name
+}
+
+// errorPolicies yields the policy of each route of a generated operator. Only those of an ingestor can differ.
+func errorPolicies(definitions catalog.Catalog, n *Node) iter.Seq2[int, routePolicy] {
+	return func(yield func(int, routePolicy) bool) {
+		var policy routePolicy
+		for i := range n.Routes {
+			if i == 0 || n.Ref.Kind == ident.KindIngestor {
+				policy.kind, policy.to = errorPolicy(definitions, n.Definition, i)
+			}
+			if !yield(i, policy) {
+				return
+			}
+		}
+	}
 }

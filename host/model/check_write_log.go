@@ -80,12 +80,16 @@ func (n *node) writeLog(stored *ast.CreateExpander, plan *Expander) {
 		return
 	}
 	plan.Definition = def
+	for i, route := range plan.Routes {
+		plan.routesDigest = plan.routesDigest.xor(routeDigest(route.Relay, plan.Logged[i]))
+	}
 	if earlier != nil {
 		c.reuse.shareRoutes(c.now, plan, earlier, stale)
 	}
-	plan.Fingerprint = withLogged(plan.Fingerprint, plan.Logged)
-	if implied := plan.Routes[len(stored.Routes):]; len(implied) > 0 {
-		plan.Fingerprint = withRelays(plan.Fingerprint, implied)
+	if len(plan.Routes) > len(stored.Routes) { // release 0.6 cannot run it, so the fingerprints need not agree
+		plan.Fingerprint = sha256.Sum256(append(plan.Fingerprint[:], plan.routesDigest[:]...))
+	} else {
+		plan.Fingerprint = withLogged(plan.Fingerprint, plan.Logged)
 	}
 }
 
@@ -126,14 +130,17 @@ func withLogged(f Fingerprint, tables []LoggedTable) Fingerprint {
 	return sha256.Sum256(append(text, ']'))
 }
 
-// withRelays extends a fingerprint to the relays of some routes.
-func withRelays(f Fingerprint, routes []Route) Fingerprint {
-	h := sha256.New()
-	h.Write(f[:])
-	for _, route := range routes {
-		h.Write(route.Relay.Fingerprint[:])
+// routeDigest is the fingerprint of one route of the write log. Its position follows from the table's ID.
+func routeDigest(relay *Relay, table LoggedTable) Fingerprint {
+	return withLogged(relay.Fingerprint, []LoggedTable{table})
+}
+
+// xor adds a fingerprint to the digest of a set, or removes it.
+func (f Fingerprint) xor(other Fingerprint) Fingerprint {
+	for i := range f {
+		f[i] ^= other[i]
 	}
-	return Fingerprint(h.Sum(nil))
+	return f
 }
 
 // strandsLoggedRows reports whether the changes leave the write log without a route for rows that its

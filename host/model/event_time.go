@@ -100,11 +100,11 @@ func (g *Graph) timedTable(n *Node) TimedTable {
 
 // setPeers sets Feed.Peers. A join of windows waits for the open windows of each side, so those of an idle
 // side must close by the time of the other side, as a window over the union of both would.
-func (g *Graph) setPeers(stateful []*Node, feeds map[ident.Ref]*Feed) {
+func (g *Graph) setPeers(stateful []*Node, feeds Feeds) {
 	isTimed := func(n *Node) bool { return ast.IsGenerated(n.Definition) && astutil.UsesWatermark(n.Definition) }
 	for _, consumer := range stateful {
 		// Finite sources are not quiet but finished, and the next run may continue their windows.
-		if !isTimed(consumer) || feeds[consumer.Ref].Finite {
+		if !isTimed(consumer) || feeds.At(consumer.Ref).Finite {
 			continue
 		}
 		producers := g.timeProducers(consumer.Ref, feeds)
@@ -112,7 +112,7 @@ func (g *Graph) setPeers(stateful []*Node, feeds map[ident.Ref]*Feed) {
 			if !isTimed(g.Node(producer.Kind, producer.Name)) {
 				continue
 			}
-			feed := feeds[producer]
+			feed := feeds.At(producer)
 			peers := slices.DeleteFunc(slices.Clone(producers), func(ref ident.Ref) bool {
 				return ref.Kind != ident.KindIngestor && ref.Kind != ident.KindPacer || feed.Above[ref]
 			})
@@ -125,10 +125,10 @@ func (g *Graph) setPeers(stateful []*Node, feeds map[ident.Ref]*Feed) {
 }
 
 // timeProducers returns, in order, all direct and indirect producers that an operator's watermark follows.
-func (g *Graph) timeProducers(operator ident.Ref, feeds map[ident.Ref]*Feed) []ident.Ref {
+func (g *Graph) timeProducers(operator ident.Ref, feeds Feeds) []ident.Ref {
 	found := make(map[ident.Ref]bool)
 	catalog.Closure([]ident.Ref{operator}, func(ref ident.Ref, add func(ident.Ref)) {
-		feed := feeds[ref]
+		feed := feeds.At(ref)
 		if feed == nil || ref.Kind == ident.KindPacer { // its ingestor is ahead of the clock
 			return
 		}
@@ -146,15 +146,15 @@ func (g *Graph) timeProducers(operator ident.Ref, feeds map[ident.Ref]*Feed) []i
 
 // awaitWholeViews makes each expirer with SINCE wait for all sources of its view. An overdue order must
 // not appear while its payment, which a later join would find, is still unread.
-func (g *Graph) awaitWholeViews(feeds map[ident.Ref]*Feed) {
+func (g *Graph) awaitWholeViews(feeds Feeds) {
 	for _, expirer := range g.OfKind(ident.KindExpirer) {
 		def, ok := expirer.Definition.(*ast.CreateExpirer)
 		if !ok || def.Since == nil || !ast.IsGenerated(def) {
 			continue
 		}
 		for part := range g.catalog.Parts(ast.OwnerOf(def).In(g.Domain)) {
-			if feed := feeds[part]; feed != nil && feed.Above[expirer.Ref] {
-				maps.Copy(feeds[expirer.Ref].ExpirySources, feed.ExpirySources)
+			if feed := feeds.At(part); feed != nil && feed.Above[expirer.Ref] {
+				maps.Copy(feeds.At(expirer.Ref).ExpirySources, feed.ExpirySources)
 			}
 		}
 	}

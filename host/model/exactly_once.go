@@ -135,7 +135,7 @@ func (b *builder) checkExactlyOnce(paths [][]ident.Ref) {
 				reason, hint = b.sourceObstacle(b.g.Ingestor(ref.Name))
 			}
 		}
-		reason = cmp.Or(reason, feeds[emitter.Ref].Inexact)
+		reason = cmp.Or(reason, feeds.At(emitter.Ref).Inexact)
 		if reason == "" {
 			continue
 		}

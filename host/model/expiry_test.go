@@ -27,7 +27,7 @@ func TestExpirySources(t *testing.T) {
 	} {
 		w := nodetest.New(t, feedBase+test.text, 1)
 		var sources, relays []string
-		for ref, feed := range w.Graph.Feeds() {
+		for ref, feed := range w.Graph.Feeds().All() {
 			if string(ref.Name) != test.operator {
 				continue
 			}

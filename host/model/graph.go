@@ -32,7 +32,7 @@ type Graph struct {
 
 	catalog catalog.Catalog
 	// feeds is set by CacheFeeds.
-	feeds map[ident.Ref]*Feed
+	feeds *Feeds
 	// inherited has those that Rebuild has taken from the previous graph, until then. It may be nil.
 	inherited *inheritedFeeds
 	// fingerprints is for the next Rebuild, which must plan the objects in unshared again.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/expr"
+	"github.com/nervix-go/nervix/host/kernel/hashtrie"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
@@ -53,27 +54,30 @@ type Feed struct {
 	ProducerHashes, KeyHashes []uint64
 }
 
+// Feeds has feeds by operator.
+type Feeds = hashtrie.Map[ident.Ref, *Feed]
+
 // Feeds returns the feed of each operator with keyed state, exactly-once emitter and materialized
-// relay. It returns nil if there is none. The result is shared, and must not be modified.
-func (g *Graph) Feeds() map[ident.Ref]*Feed {
+// relay. The feeds are shared, and must not be modified.
+func (g *Graph) Feeds() Feeds {
 	if g.feeds == nil {
 		return g.findFeeds()
 	}
-	return g.feeds
+	return *g.feeds
 }
 
 // CacheFeeds computes the result of Feeds once. It must be called before the graph is shared.
 func (g *Graph) CacheFeeds() {
-	g.feeds = g.findFeeds()
+	g.feeds = new(g.findFeeds())
 	g.inherited = nil
 }
 
-func (g *Graph) findFeeds() map[ident.Ref]*Feed {
-	feeds, candidates := make(map[ident.Ref]*Feed), g.Nodes
+func (g *Graph) findFeeds() (feeds Feeds) {
+	candidates := g.Nodes
 	if g.inherited != nil {
-		feeds, candidates = maps.Clone(g.inherited.byOperator), g.nodesOf(g.inherited.stale)
+		feeds, candidates = g.inherited.byOperator, g.nodesOf(g.inherited.stale)
 		for _, ref := range g.inherited.stale {
-			delete(feeds, ref)
+			feeds.Delete(ref)
 		}
 	}
 	var analyzed []*Node
@@ -83,8 +87,8 @@ func (g *Graph) findFeeds() map[ident.Ref]*Feed {
 		}
 	}
 	analyzed = append(analyzed, g.StatePlans()...)
-	if len(feeds)+len(analyzed) == 0 {
-		return nil
+	if feeds.Len()+len(analyzed) == 0 {
+		return feeds
 	}
 
 	a := newFlowAnalysis(g)
@@ -109,7 +113,7 @@ func (g *Graph) findFeeds() map[ident.Ref]*Feed {
 		if n.Ref.Kind == ident.KindEmitter {
 			feed.ProducerHashes, feed.KeyHashes = g.routingHashes(n, feed)
 		}
-		feeds[n.Ref] = feed
+		feeds.Set(n.Ref, feed)
 	}
 	a.setExpirySources(analyzed, feeds)
 	g.setPeers(analyzed, feeds)

@@ -48,7 +48,7 @@ func TestFeeds(t *testing.T) {
 		{"CREATE JUNCTION j FROM a TO c ON MESSAGE ERROR SEND TO b SET n = 1;" + fromB, "error records", []bool{false}, "feed"},
 	} {
 		g := nodetest.Graph(t, feedBase+c.text)
-		feed := g.Feeds()[g.Node(ident.KindDeduplicator, "d").Ref]
+		feed := g.Feeds().At(g.Node(ident.KindDeduplicator, "d").Ref)
 		if !strings.Contains(feed.Inexact, c.reason) || (feed.Inexact == "") != (c.reason == "") ||
 			!slices.Equal(feed.Identifies, c.identifies) || len(feed.Producers) != 1 || feed.Producers[0].Name != c.producer {
 			t.Errorf("%s\nhas the feed %+v", c.text, feed)
@@ -68,7 +68,7 @@ func TestCodecThatReadsTheClockIsNotExact(t *testing.T) {
 CREATE CODEC j FROM JSON TO SCHEMA s WITH JAQ TRANSFORMATIONS ON INGESTION '`+program+`' ON EMITTING 'now';
 CREATE INGESTOR i FROM FILE 'i.ndjson' DECODE USING j TO b;
 CREATE DEDUPLICATOR d FROM b DEDUPLICATE ON input.n MAX TIME 1h TO z;`)
-		feed := g.Feeds()[g.Node(ident.KindDeduplicator, "d").Ref]
+		feed := g.Feeds().At(g.Node(ident.KindDeduplicator, "d").Ref)
 		if (feed.Inexact != "") != volatile || feed.Identifies[0] == volatile {
 			t.Errorf("%s\nhas the feed %+v", program, feed)
 		}

@@ -17,6 +17,9 @@ import (
 // Rebuild is Build for the definitions of an earlier graph, after some drops and then some puts. The new
 // graph shares the plans of the tables and views that the change does not concern, without visiting them.
 // So neither graph may be modified.
+//
+// Calls for graphs with a write log must not overlap if those descend from the same one; see routeLists.
+// Reading the graphs meanwhile is safe.
 func Rebuild(previous *Graph, drops []ident.Ref, puts []ast.Definition, options ...Option) (*Graph, fault.Diagnostics) {
 	reuse := planReuse{graph: previous, fingerprints: previous.fingerprints, touched: make(map[ident.Ref]bool)}
 	definitions, changed := previous.catalog, slices.Clone(drops)
@@ -213,10 +216,9 @@ func (g *Graph) canShare(ref ident.Ref) bool {
 	if owner.Kind != ident.KindView && ast.AsWritableTable(g.catalog.Find(owner)) == nil {
 		return false
 	}
-	for i, route := range n.Routes {
+	for i, policy := range errorPolicies(g.catalog, n) {
 		// Other policies are applied by modifying the finished plan.
-		policy, _ := errorPolicy(g.catalog, n.Definition, i)
-		if route.Policy.Kind != PolicyWarn || policy == ast.PolicyIgnore || policy == ast.PolicySendTo {
+		if n.Routes[i].Policy.Kind != PolicyWarn || policy.kind == ast.PolicyIgnore || policy.kind == ast.PolicySendTo {
 			return false
 		}
 	}
@@ -244,7 +246,7 @@ func dependsOnlyOnNeighbors(n *Node) bool {
 
 // inheritedFeeds has the cached feeds of an earlier graph.
 type inheritedFeeds struct {
-	byOperator map[ident.Ref]*Feed // must not be modified
+	byOperator Feeds
 	// stale lists the operators of either graph whose feeds may differ, by kind and name.
 	stale []ident.Ref
 }
@@ -279,7 +281,7 @@ func (p *planReuse) inheritFeeds(next *Graph) *inheritedFeeds {
 		}
 	})
 	slices.SortFunc(stale, catalog.CompareRefs)
-	return &inheritedFeeds{p.graph.feeds, slices.Compact(stale)}
+	return &inheritedFeeds{*p.graph.feeds, slices.Compact(stale)}
 }
 
 // writtenRelays returns the relays that get the rows or error records of an operator. Unlike the catalog,

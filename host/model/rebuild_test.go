@@ -161,7 +161,7 @@ func TestRebuildKeepsThePeersOfJoinedWindows(t *testing.T) {
 			t.Errorf("%s: the feeds differ", step.change)
 		}
 		hasPeers := false
-		for _, feed := range graph.Feeds() {
+		for _, feed := range graph.Feeds().All() {
 			hasPeers = hasPeers || len(feed.Peers) > 0
 		}
 		if hasPeers != step.wantPeers {

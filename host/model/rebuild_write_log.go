@@ -59,36 +59,107 @@ func (p *planReuse) shareRoutes(definitions catalog.Catalog, plan, earlier *Expa
 	for _, name := range stale {
 		outdated[p.graph.Relay(name)] = true
 	}
-	kept := make([]int, 0, len(earlier.Routes)) // indexes of earlier.Routes
-	for i := range earlier.Routes {
-		if !outdated[earlier.Routes[i].Relay] {
-			kept = append(kept, i)
+	replanned := make(map[*Relay]int, len(plan.Routes)) // indexes of plan.Routes
+	for i, route := range plan.Routes {
+		replanned[route.Relay] = i
+	}
+
+	// Find the earlier routes that remain. One that was planned again with the same result counts among them.
+	stored := definitions.Find(plan.Ref)
+	policy, _ := errorPolicy(definitions, stored, 0)
+	mayShare := stored == p.graph.catalog.Find(earlier.Ref) && policy != ast.PolicyIgnore && policy != ast.PolicySendTo
+	dropped, same := make(map[int]bool), make(map[int]bool) // indexes of earlier.Routes and of plan.Routes
+	plan.routesDigest = plan.routesDigest.xor(earlier.routesDigest)
+	for at := range earlier.Routes {
+		relay := earlier.Routes[at].Relay
+		if !outdated[relay] {
+			continue
+		}
+		plan.routesDigest = plan.routesDigest.xor(routeDigest(relay, earlier.Logged[at]))
+		if i, ok := replanned[relay]; ok && mayShare && plan.Logged[i] == earlier.Logged[at] {
+			same[i] = true
+		} else {
+			dropped[at] = true
+		}
+	}
+	var added []int // indexes of plan.Routes
+	for i := range plan.Routes {
+		if !same[i] {
+			added = append(added, i)
 		}
 	}
 
-	size := len(kept) + len(plan.Routes)
-	written, routes, logged := make([]ast.Route, 0, size), make([]Route, 0, size), make([]LoggedTable, 0, size)
-	take := func(from *Expander, i int) {
-		written = append(written, from.Node.Definition.(*ast.CreateExpander).Routes[i])
-		routes = append(routes, from.Routes[i])
-		routes[len(routes)-1].Index = len(routes) - 1
-		logged = append(logged, from.Logged[i])
+	compareTo := func(at int, relay ident.Name) int {
+		return definitions.CompareLogged(earlier.Routes[at].Relay.Ref.Name, relay)
 	}
-	for i, route := range plan.Routes {
-		older, _ := slices.BinarySearchFunc(kept, route.Relay.Ref.Name, func(at int, relay ident.Name) int {
-			return definitions.CompareLogged(earlier.Routes[at].Relay.Ref.Name, relay)
-		})
-		for _, at := range kept[:older] {
-			take(earlier, at)
+	onlyAppends := mayShare && len(dropped) == 0 &&
+		(len(added) == 0 || compareTo(len(earlier.Routes)-1, plan.Routes[added[0]].Relay.Ref.Name) < 0)
+	if onlyAppends && earlier.lists.extend(earlier, plan, added) {
+		return
+	}
+
+	// Merge both into new lists.
+	kept := make([]int, 0, len(earlier.Routes))
+	for at := range earlier.Routes {
+		if !dropped[at] {
+			kept = append(kept, at)
 		}
+	}
+	size := len(kept) + len(added)
+	lists := &routeLists{
+		written: make([]ast.Route, 0, size), routes: make([]Route, 0, size), logged: make([]LoggedTable, 0, size),
+	}
+	for _, i := range added {
+		older, _ := slices.BinarySearchFunc(kept, plan.Routes[i].Relay.Ref.Name, compareTo)
+		lists.take(earlier, kept[:older]...)
+		lists.take(plan, i)
 		kept = kept[older:]
-		take(plan, i)
 	}
-	for _, at := range kept {
-		take(earlier, at)
+	lists.take(earlier, kept...)
+	lists.assignTo(plan, size)
+}
+
+// routeLists has the routes of consecutive plans of the write log, so that a new table does not copy those of all
+// others. Each plan uses a prefix of the lists, which never changes. Only the plan with the longest can be extended:
+//
+//	a b c     the lists
+//	a b       an earlier plan; its successor with a b d needs new lists
+//	a b c     the latest plan; its successor appends d
+type routeLists struct {
+	written []ast.Route
+	routes  []Route
+	logged  []LoggedTable
+}
+
+// extend sets the routes of plan to those of earlier, which uses l, followed by some of its own. It reports false
+// if another plan has extended earlier already. l may be nil.
+func (l *routeLists) extend(earlier, plan *Expander, added []int) bool {
+	if l == nil {
+		return false
 	}
-	plan.Node.Definition.(*ast.CreateExpander).Routes = written // withImpliedRoutes has copied it
-	plan.Routes, plan.Logged = routes, logged
+	if len(added) > 0 && len(l.routes) != len(earlier.Routes) {
+		return false
+	}
+	l.take(plan, added...)
+	l.assignTo(plan, len(earlier.Routes)+len(added))
+	return true
+}
+
+// take appends some routes of a plan.
+func (l *routeLists) take(from *Expander, indexes ...int) {
+	for _, i := range indexes {
+		route := from.Routes[i]
+		route.Index = len(l.routes)
+		l.written = append(l.written, from.Node.Definition.(*ast.CreateExpander).Routes[i])
+		l.routes = append(l.routes, route)
+		l.logged = append(l.logged, from.Logged[i])
+	}
+}
+
+// assignTo replaces the routes of a plan with the first n.
+func (l *routeLists) assignTo(plan *Expander, n int) {
+	plan.Node.Definition.(*ast.CreateExpander).Routes = l.written[:n:n] // withImpliedRoutes has copied it
+	plan.Routes, plan.Logged, plan.lists = l.routes[:n:n], l.logged[:n:n], l
 }
 
 // CommonRoutes returns how many routes at the start, and how many further ones at the end, lead to the

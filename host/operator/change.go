@@ -53,6 +53,10 @@ const SinkFailing fault.Cause = "sink_failing"
 // subject of the error.
 const RetirementNeeded fault.Cause = "retirement_needed"
 
+// StillStarting is the cause of a pause whose time has ended before the domain had started. It has paused nothing,
+// and the start has made progress meanwhile, so it should be tried again.
+const StillStarting fault.Cause = "still_starting"
+
 // SinkSilent is the detail in the description of an emitter whose sink hangs. Clients do not
 // count a detail that begins with "waiting: " as a fault.
 const SinkSilent = "waiting: the sink has not answered"

@@ -5,9 +5,11 @@
 package graphcache
 
 import (
+	"hash/crc32"
 	"log/slog"
 	"sync"
 
+	"github.com/nervix-go/nervix/host/clock/fifo"
 	"github.com/nervix-go/nervix/host/control/planner"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
@@ -26,6 +28,9 @@ type Cache struct {
 
 	mu     sync.Mutex
 	graphs map[ident.Domain]cachedGraph
+
+	// rebuilding serializes model.Rebuild for each domain, by a hash of its name.
+	rebuilding [64]fifo.Mutex
 }
 
 // New returns an empty cache. If log is from NewViewLog, it learns its names from that cache. adapt may
@@ -159,7 +164,7 @@ func (c *Cache) build(domain ident.Domain, texts definitionTexts) (*model.Graph,
 	if previous.graph == nil {
 		previous.graph, _ = model.Build(domain, nil) // an empty domain is valid
 	}
-	graph, diagnostics := model.Rebuild(previous.graph, drops, puts, model.HostFunctions(c.functions))
+	graph, diagnostics := c.rebuild(previous.graph, drops, puts)
 	if len(diagnostics) > 0 {
 		return nil, fault.New(fault.DaemonDamaged, "engine.Graph", ident.Ref{Kind: ident.KindDomain, Name: domain},
 			"the stored definitions are inconsistent", diagnostics)
@@ -169,4 +174,14 @@ func (c *Cache) build(domain ident.Domain, texts definitionTexts) (*model.Graph,
 	}
 	graph.CacheFeeds()
 	return graph, nil
+}
+
+// rebuild calls model.Rebuild.
+func (c *Cache) rebuild(previous *model.Graph, drops []ident.Ref, puts []ast.Definition) (*model.Graph, fault.Diagnostics) {
+	if previous.WriteLog() != nil {
+		mu := &c.rebuilding[crc32.ChecksumIEEE([]byte(previous.Domain))%uint32(len(c.rebuilding))]
+		mu.Lock()
+		defer mu.Unlock()
+	}
+	return model.Rebuild(previous, drops, puts, model.HostFunctions(c.functions))
 }

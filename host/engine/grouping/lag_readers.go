@@ -3,8 +3,9 @@
 package grouping
 
 import (
+	"slices"
+
 	"github.com/nervix-go/nervix/host/engine/outline"
-	"github.com/nervix-go/nervix/host/flow/epoch"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
@@ -24,7 +25,7 @@ func (g *Grouping) producers(input model.Input) (names []ident.Name) {
 		}
 		return outline.InputsOf(n)
 	}
-	for _, n := range outline.Reachable(g.whole.Writers[input.Relay.Ref.Name], g.whole.Writers, untilMember) {
+	for _, n := range outline.Reachable(g.whole.Writers(input.Relay.Ref.Name), g.whole.Writers, untilMember) {
 		if isMember(n) && g.SharesWriteLog(n) {
 			names = append(names, n.Ref.Name)
 		}
@@ -42,31 +43,40 @@ func (g *Grouping) LookupInputs(lookup *model.Node) (names []ident.Name) {
 	return names
 }
 
-// describeLagReaders adds the lookups, joins, unions and pending generations to the group of the writers.
-// The shards of lookups outside the group become its observers.
-func (g *Grouping) describeLagReaders(group *epoch.Group, defersInputs func(*model.Node) bool) {
-	group.Rebuilding, group.LookupInputs = make(map[ident.Name]bool), make(map[ident.Name]bool)
-	group.DeferrableInputs = make(map[ident.Name][][]ident.Name)
-	for _, plan := range g.whole.Plans {
-		if defersInputs(plan) {
+// addLagReaders adds the lookups, joins, unions and pending generations among some operators, which may be in
+// any group or none, to the group of the writers.
+func (b *builder) addLagReaders(plans []*model.Node) {
+	d := &b.writers
+	for _, plan := range plans {
+		name := plan.Ref.Name
+		if b.in.DefersInputs(plan) {
 			for _, input := range plan.Inputs {
-				group.DeferrableInputs[plan.Ref.Name] = append(group.DeferrableInputs[plan.Ref.Name], g.producers(input))
+				d.DeferrableInputs[name] = append(d.DeferrableInputs[name], b.producers(input))
 			}
 		}
 		if ast.IsPending(plan.Definition) {
-			group.Rebuilding[plan.Ref.Name] = true
+			d.Rebuilding[name] = true
 		}
 		if !IsLookup(plan) {
 			continue
 		}
-		inputs := g.LookupInputs(plan)
-		for _, name := range inputs {
-			group.LookupInputs[name] = true
+		inputs := b.LookupInputs(plan)
+		for _, input := range inputs {
+			d.LookupInputs[input] = true
 		}
-		if len(inputs) > 0 && !g.SharesWriteLog(plan) {
-			for _, task := range outline.TasksOf(plan) {
-				group.Observers = append(group.Observers, g.domain.ShardOfTask(task))
-			}
+		if len(inputs) > 0 && !b.SharesWriteLog(plan) {
+			d.outsideLookups[plan] = true
 		}
 	}
+}
+
+// lookupObservers returns the shards of the lookups that read the writers' tables from outside their group.
+func (b *builder) lookupObservers() (shards []ident.Shard) {
+	for plan := range b.writers.outsideLookups {
+		for _, task := range outline.TasksOf(plan) {
+			shards = append(shards, b.domain.ShardOfTask(task))
+		}
+	}
+	slices.Sort(shards)
+	return slices.Compact(shards)
 }

@@ -41,18 +41,18 @@ func (g *Grouping) inherit(previous *Grouping) {
 	if previous == nil || previous.domain.PositionEpoch != g.domain.PositionEpoch {
 		return
 	}
-	g.descriptions = maps.Clone(previous.descriptions)
+	g.descriptions = previous.descriptions
 	removed, added := model.Difference(previous.whole.Plans, g.whole.Plans)
 	stale := slices.Concat(previous.whole.Upstream(removed), g.whole.Upstream(added), previous.whole.Redefined(g.domain))
 	for _, plan := range stale {
-		delete(g.descriptions, plan)
+		g.descriptions.Delete(plan)
 	}
 }
 
 // describeOperator returns the description of an operator in a group.
-func (g *Grouping) describeOperator(plan *model.Node, at groupPosition) *operatorDescription {
-	gates, mixed, layout := g.gates[plan], g.mixed[plan.Ref.Name], g.domain.ShardsOf(keyOf(plan.Ref))
-	d := g.descriptions[plan]
+func (b *builder) describeOperator(plan *model.Node, at groupPosition) *operatorDescription {
+	gates, mixed, layout := b.gates[plan], b.mixed[plan.Ref.Name], b.domain.ShardsOf(keyOf(plan.Ref))
+	d := b.descriptions.At(plan)
 	if d != nil && d.position == at && slices.Equal(d.layout, layout) &&
 		slices.Equal(d.Gates, gates) && slices.Equal(d.Mixed, mixed) {
 		return d
@@ -60,39 +60,25 @@ func (g *Grouping) describeOperator(plan *model.Node, at groupPosition) *operato
 
 	d = &operatorDescription{position: at, joins: joinsGroup(plan), layout: layout}
 	d.Gates, d.Mixed = gates, mixed
-	d.hashed = fmt.Appendln(nil, plan.Ref, plan.Fingerprint, g.domain.Definitions.At(keyOf(plan.Ref)).Created)
-	g.descriptions[plan], g.redescribed[plan] = d, true
+	d.hashed = fmt.Appendln(nil, plan.Ref, plan.Fingerprint, b.domain.Definitions.At(keyOf(plan.Ref)).Created)
+	b.descriptions.Set(plan, d)
+	b.redescribed[plan] = true
 	if !d.joins {
 		return d
 	}
 
 	op := &d.Operator
-	op.Title, op.Eventual = g.Title(plan), at.eventual
-	outputs := g.whole.Outputs[plan]
-	op.Role = epoch.Role{
-		Level: at.level, Feeds: make(map[ident.Name]bool, len(outputs)), Aligned: at.aligned, EventTime: at.eventTime,
-		Ungated: at.eventual != "",
-	}
-	op.Readers = g.feedReaders(plan)
-	op.Next = make(map[ident.Name][]ident.Name, len(outputs))
-	for _, relay := range outputs {
-		if g.feeds(relay) {
-			op.Feeds[relay] = true
-			op.Next[relay] = g.next(relay)
-		}
-	}
-	if sender := plan.Routes[0].Policy.Letters; sender != nil && sender.Rereads {
-		// Otherwise all views of the table would be loading while one replays it.
-		delete(op.Next, plan.Routes[0].Policy.Relay.Ref.Name)
-	}
+	op.Title, op.Eventual = b.Title(plan), at.eventual
+	op.Level, op.Aligned, op.EventTime, op.Ungated = at.level, at.aligned, at.eventTime, at.eventual != ""
+	b.describeOutputs(plan, op)
 	for _, task := range outline.TasksOf(plan) {
-		op.Shards = append(op.Shards, g.domain.ShardOfTask(task))
+		op.Shards = append(op.Shards, b.domain.ShardOfTask(task))
 	}
 	if plan.Ref.Kind == ident.KindResultTable {
-		op.Table = RecordName(g.domain, plan.Ref.Name)
+		op.Table = RecordName(b.domain, plan.Ref.Name)
 	}
 	hashed := *op
-	if g.hasImpliedRoutes(plan) { // its fingerprint covers them, and no earlier release can run it
+	if b.hasImpliedRoutes(plan) { // its fingerprint covers them, and no earlier release can run it
 		hashed.Feeds, hashed.Next = nil, nil
 	}
 	d.hashed = fmt.Appendln(d.hashed, hashed)
@@ -101,9 +87,37 @@ func (g *Grouping) describeOperator(plan *model.Node, at groupPosition) *operato
 	return d
 }
 
+// describeOutputs sets the Feeds, Next and Readers of an operator.
+func (b *builder) describeOutputs(plan *model.Node, op *epoch.Operator) {
+	relays := b.whole.Outputs(plan)
+	if b.previousLog != nil && plan == b.whole.WriteLog() {
+		op.Feeds, op.Next = maps.Clone(b.previousLog.Feeds), maps.Clone(b.previousLog.Next)
+		for relay := range b.logRelays {
+			delete(op.Feeds, relay)
+			delete(op.Next, relay)
+		}
+		relays = b.revisedLogOutputs()
+	} else {
+		op.Feeds, op.Next = make(map[ident.Name]bool, len(relays)), make(map[ident.Name][]ident.Name, len(relays))
+	}
+
+	op.Readers = b.feedReaders(relays)
+	for _, relay := range relays {
+		if b.feeds(relay) {
+			op.Feeds[relay] = true
+			op.Next[relay] = b.next(relay)
+		}
+	}
+	if sender := plan.Routes[0].Policy.Letters; sender != nil && sender.Rereads {
+		// Otherwise all views of the table would be loading while one replays it.
+		delete(op.Next, plan.Routes[0].Policy.Relay.Ref.Name)
+	}
+}
+
 // hasImpliedRoutes reports whether plan is a write log with more routes than its stored definition names.
+// plan may be nil.
 func (g *Grouping) hasImpliedRoutes(plan *model.Node) bool {
-	if !ast.IsWriteLog(plan.Definition) {
+	if plan == nil || !ast.IsWriteLog(plan.Definition) {
 		return false
 	}
 	stored := g.whole.Graph.Catalog().Find(plan.Ref).(*ast.CreateExpander)

@@ -14,27 +14,27 @@ import (
 
 // Awaited reports whether some member waits until the rows of a relay are applied.
 func (g *Grouping) Awaited(relay ident.Name) bool {
-	return slices.ContainsFunc(g.whole.Writers[relay], func(writer *model.Node) bool {
+	return slices.ContainsFunc(g.whole.Writers(relay), func(writer *model.Node) bool {
 		return g.Has(writer) && (ast.StateOf(writer.Ref.Kind) != ast.StoresRows || g.feeds(relay))
 	})
 }
 
 func (g *Grouping) feeds(relay ident.Name) bool {
-	return slices.ContainsFunc(g.whole.Readers[relay], g.Has)
+	return slices.ContainsFunc(g.whole.Readers(relay), g.Has)
 }
 
 // next returns the nearest operators behind a relay that the group drains.
 func (g *Grouping) next(relay ident.Name) (names []ident.Name) {
-	if readers := g.whole.Readers[relay]; len(readers) == 1 && g.Has(readers[0]) && HoldsRows(readers[0]) {
+	if readers := g.whole.Readers(relay); len(readers) == 1 && g.Has(readers[0]) && HoldsRows(readers[0]) {
 		return []ident.Name{readers[0].Ref.Name} // as for each of the many relays of the write log
 	}
 	passes := func(n *model.Node) []ident.Name {
 		if g.Has(n) && !HoldsRows(n) {
-			return g.whole.Outputs[n]
+			return g.whole.Outputs(n)
 		}
 		return nil
 	}
-	for _, n := range outline.Reachable(g.whole.Readers[relay], g.whole.Readers, passes) {
+	for _, n := range outline.Reachable(g.whole.Readers(relay), g.whole.Readers, passes) {
 		if g.Has(n) && HoldsRows(n) {
 			names = append(names, n.Ref.Name)
 		}
@@ -42,11 +42,11 @@ func (g *Grouping) next(relay ident.Name) (names []ident.Name) {
 	return names
 }
 
-// feedReaders returns epoch.Operator.Readers.
-func (g *Grouping) feedReaders(plan *model.Node) map[int][]ident.Name {
+// feedReaders returns epoch.Operator.Readers for the outputs of an operator.
+func (g *Grouping) feedReaders(outputs []ident.Name) map[int][]ident.Name {
 	readers := make(map[int][]ident.Name)
-	for _, relay := range g.whole.Outputs[plan] {
-		for _, reader := range g.whole.Readers[relay] {
+	for _, relay := range outputs {
+		for _, reader := range g.whole.Readers(relay) {
 			if serial := sqlparts.ReaderSerial(reader.Definition); serial != 0 {
 				readers[serial] = append(readers[serial], g.next(reader.Routes[0].Relay.Ref.Name)...)
 			}
@@ -58,9 +58,9 @@ func (g *Grouping) feedReaders(plan *model.Node) map[int][]ident.Name {
 // Gates returns the gates upstream of a relay. ok is false unless the backpressure of that relay stops the
 // input of an operator in a group.
 func (g *Grouping) Gates(relay ident.Name) (gates []ident.Name, ok bool) {
-	for _, writer := range g.whole.Writers[relay] {
+	for _, writer := range g.whole.Writers(relay) {
 		if g.Has(writer) && relay != unblockingOutput(writer) {
-			gates = append(gates, g.gates[writer]...)
+			gates = append(gates, g.descriptions.At(writer).Gates...)
 			ok = true
 		}
 	}
@@ -70,7 +70,7 @@ func (g *Grouping) Gates(relay ident.Name) (gates []ident.Name, ok bool) {
 // blockingOutputs returns the relays whose backpressure stops the input of an operator.
 func (g *Grouping) blockingOutputs(plan *model.Node) []ident.Name {
 	passes := unblockingOutput(plan)
-	return slices.DeleteFunc(slices.Clone(g.whole.Outputs[plan]), func(relay ident.Name) bool { return relay == passes })
+	return slices.DeleteFunc(slices.Clone(g.whole.Outputs(plan)), func(relay ident.Name) bool { return relay == passes })
 }
 
 // unblockingOutput returns the relay of an operator's passes, whose backpressure does not stop its input.
@@ -99,7 +99,7 @@ func (g *Grouping) observers(plans []*model.Node) []ident.Shard {
 		}
 		for _, relay := range g.blockingOutputs(plan) {
 			tasks := g.whole.Graph.Tasks(g.whole.Graph.Relay(relay).Ref)
-			for _, reader := range g.whole.Readers[relay] {
+			for _, reader := range g.whole.Readers(relay) {
 				tasks = slices.Concat(tasks, outline.TasksOf(reader))
 			}
 			for _, task := range tasks {

@@ -7,7 +7,6 @@ package keyedop
 import (
 	"context"
 	"log/slog"
-	"slices"
 	"sync"
 
 	"github.com/nervix-go/nervix/host/clock/fifo"
@@ -82,9 +81,6 @@ func sortable(n uint64) string { return operator.GenerationAt(ident.Revision(n))
 func (b *Backend) sweep(s *registry.State, within func(ident.Ref) bool) {
 	future := sortable(uint64(s.Revision) + 1)
 	superseded := func(id keyed.ID) bool {
-		if id.Ref.Kind != b.Kind || !within(id.Ref) {
-			return false
-		}
 		d, current := s.Domains[id.Ref.Domain], future
 		if d != nil && d.Reservation != 0 && id.Generation == operator.GenerationAt(d.Reservation) {
 			return false
@@ -94,10 +90,8 @@ func (b *Backend) sweep(s *registry.State, within func(ident.Ref) bool) {
 		}
 		return id.Generation < current
 	}
-	if !slices.ContainsFunc(b.Store.KeyedIDs(), superseded) {
-		return
-	}
-	b.Store.SweepKeyed(superseded, func(err error) {
+	selected := func(ref ident.Ref) bool { return ref.Kind == b.Kind && within(ref) }
+	b.Store.SweepKeyedOf(selected, superseded, func(err error) {
 		if err != nil {
 			b.Log.Warn("unreachable state was not deleted; the next start of the node tries again", "error", err)
 		}
@@ -109,29 +103,33 @@ func (b *Backend) Recover(s *registry.State) { b.sweep(s, func(ident.Ref) bool {
 
 // Collect implements operator.Backend.
 func (b *Backend) Collect(before *registry.Domain, next *registry.State, _ func(ident.Ref) operator.Stateful) {
-	if !b.keepsState(before, next.Domains[before.Name]) {
-		b.sweep(next, func(ref ident.Ref) bool { return ref.Domain == before.Name })
+	names, all := b.endedState(before, next.Domains[before.Name])
+	if all || len(names) > 0 {
+		b.sweep(next, func(ref ident.Ref) bool { return (all || names[ref.Name]) && ref.Domain == before.Name })
 	}
 }
 
-// keepsState reports whether a domain has gained or lost definitions, and kept all state of the backend's
-// kind. A sweep, which visits all state of the node, is then unnecessary. after is nil if the domain was
-// dropped.
-func (b *Backend) keepsState(before, after *registry.Domain) (keeps bool) {
+// endedState returns the storage names of the operators whose state a revision may have made unreachable, or
+// reports that this applies to all. after is nil if the domain was dropped.
+func (b *Backend) endedState(before, after *registry.Domain) (names map[ident.Name]bool, all bool) {
 	if after == nil || after.Created != before.Created || after.PositionEpoch != before.PositionEpoch ||
 		after.ClearingStarts() != before.ClearingStarts() || after.Reservation != before.Reservation {
-		return false
+		return nil, true
 	}
+	names = make(map[ident.Name]bool)
+	addsOrDrops := false
 	for key := range sorted.Changed(before.Definitions, after.Definitions) {
 		old, def := before.Definitions.At(key), after.Definitions.At(key)
 		switch {
 		case old == nil, def == nil && key.Kind != b.Kind:
-			keeps = true
+			addsOrDrops = true
 		case def == nil, def.Created != old.Created, def.Cleared != old.Cleared, def.StoredAs() != old.StoredAs():
-			return false
+			names[old.StoredAs()] = true
 		}
 	}
-	return keeps
+
+	// A replica can get the state of operators that no revision here has had, or get it after their drop.
+	return names, b.Standby != nil && (len(names) > 0 || !addsOrDrops)
 }
 
 // Inspect implements operator.Backend. Only a running operator knows the size of its state.

@@ -28,14 +28,10 @@ func (b *Backend) rescaleWith(
 	if len(d.ShardsOf(key)) > 1 {
 		return nil
 	}
-	id, parallelism, stored := b.id(d, ref, 0), d.Parallelism(key), 1
+	id, parallelism := b.id(d, ref, 0), d.Parallelism(key)
 	b.rescaling.Lock()
 	defer b.rescaling.Unlock()
-	for _, other := range b.Store.KeyedIDs() {
-		if other.Ref == id.Ref && other.Generation == id.Generation {
-			stored = max(stored, int(other.Subtask)+1)
-		}
-	}
+	stored := max(b.Store.KeyedSubtasks(id), 1)
 	if parallelism == 1 && stored == 1 {
 		return nil
 	}

@@ -73,7 +73,7 @@ func (o *Outline) findFeeders(previous feeders, moves planMoves, stale map[*mode
 			}
 		} else {
 			for _, relay := range InputsOf(plan) {
-				for _, writer := range o.Writers[relay] {
+				for _, writer := range o.Writers(relay) {
 					at, _ := slices.BinarySearchFunc(o.Plans, writer, byRef)
 					f.indexes = append(f.indexes, int32(at))
 				}

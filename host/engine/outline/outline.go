@@ -5,10 +5,10 @@
 package outline
 
 import (
-	"maps"
 	"slices"
 	"sort"
 
+	"github.com/nervix-go/nervix/host/kernel/hashtrie"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/sorted"
 	"github.com/nervix-go/nervix/host/model"
@@ -22,13 +22,18 @@ import (
 type Outline struct {
 	Graph *model.Graph
 	Plans []*model.Node // by kind and name
-	ByRef map[ident.Ref]*model.Node
 
-	Outputs          map[*model.Node][]ident.Name // the relays that get its rows or error records
-	Readers, Writers map[ident.Name][]*model.Node // by relay
-	UpstreamFirst    []*model.Node                // every operator follows those that feed it
+	UpstreamFirst []*model.Node // every operator follows those that feed it
 	// Stages groups the operators so that each is fed only by those of earlier groups.
 	Stages [][]*model.Node
+
+	byRef   hashtrie.Map[ident.Ref, *model.Node]
+	outputs hashtrie.Map[*model.Node, []ident.Name]
+	// readers and writers are by relay. The lists of writers have anyWriteLog in place of the write log, so that
+	// a new plan of that does not change the lists of all tables.
+	readers, writers operatorLists
+	// writeLog has the plan of the write log, or is empty.
+	writeLog []*model.Node
 
 	definitions sorted.Map[registry.Key, *registry.Definition]
 	// queueing has the results of MayQueue.
@@ -36,12 +41,41 @@ type Outline struct {
 	feeders  feeders
 }
 
+type operatorLists = hashtrie.Map[ident.Name, []*model.Node]
+
+var anyWriteLog = &model.Node{Ref: ident.Ref{Kind: ident.KindExpander, Name: ast.WriteLogName}}
+
 // Empty returns the outline of a graph without operators.
-func Empty() *Outline {
-	return &Outline{
-		ByRef: make(map[ident.Ref]*model.Node), Outputs: make(map[*model.Node][]ident.Name),
-		Readers: make(map[ident.Name][]*model.Node), Writers: make(map[ident.Name][]*model.Node),
+func Empty() *Outline { return new(Outline) }
+
+// ByRef returns the plan of an operator, or nil.
+func (o *Outline) ByRef(ref ident.Ref) *model.Node { return o.byRef.At(ref) }
+
+// Outputs returns the relays that get the rows or error records of an operator, in order. The result is shared.
+func (o *Outline) Outputs(plan *model.Node) []ident.Name { return o.outputs.At(plan) }
+
+// Readers returns the operators that read a relay, in the order of Plans. The result is shared.
+func (o *Outline) Readers(relay ident.Name) []*model.Node { return o.readers.At(relay) }
+
+// Writers is like Readers for the operators that write to a relay.
+func (o *Outline) Writers(relay ident.Name) []*model.Node {
+	writers := o.writers.At(relay)
+	switch at := slices.Index(writers, anyWriteLog); {
+	case at < 0:
+		return writers
+	case len(writers) == 1:
+		return o.writeLog
+	default:
+		return slices.Concat(writers[:at], o.writeLog, writers[at+1:])
 	}
+}
+
+// WriteLog returns the plan of the write log, or nil if there is none.
+func (o *Outline) WriteLog() *model.Node {
+	if len(o.writeLog) == 0 {
+		return nil
+	}
+	return o.writeLog[0]
 }
 
 // Next returns the outline of another graph, with the definitions of d. The result does not depend on o,
@@ -49,34 +83,36 @@ func Empty() *Outline {
 func (o *Outline) Next(graph *model.Graph, d *registry.Domain) *Outline {
 	next := &Outline{
 		Graph: graph, Plans: PlansOf(graph), definitions: d.Definitions,
-		ByRef: maps.Clone(o.ByRef), Outputs: maps.Clone(o.Outputs),
-		Readers: maps.Clone(o.Readers), Writers: maps.Clone(o.Writers),
+		byRef: o.byRef, outputs: o.outputs, readers: o.readers, writers: o.writers,
+	}
+	if log := graph.WriteLog(); log != nil && ast.IsWriteLog(log.Definition) {
+		next.writeLog = []*model.Node{log}
 	}
 	moves := findMoves(o.Plans, next.Plans)
 	for _, plan := range moves.removed {
-		removeUser(next.Readers, InputsOf(plan), plan)
-		delete(next.ByRef, plan.Ref)
-		delete(next.Outputs, plan)
+		removeUser(&next.readers, InputsOf(plan), plan)
+		next.byRef.Delete(plan.Ref)
+		next.outputs.Delete(plan)
 	}
 	for _, plan := range moves.added {
-		next.ByRef[plan.Ref] = plan
-		next.Outputs[plan] = o.outputsOf(plan)
-		addUser(next.Readers, InputsOf(plan), plan)
+		next.byRef.Set(plan.Ref, plan)
+		next.outputs.Set(plan, o.outputsOf(plan))
+		addUser(&next.readers, InputsOf(plan), plan)
 	}
 
 	rewritten := make(map[ident.Name]bool) // the relays that gain or lose a writer
 	for _, plan := range moves.removed {
-		if next.ByRef[plan.Ref] == nil {
+		if next.ByRef(plan.Ref) == nil {
 			next.replaceWriter(o, plan, nil, rewritten)
 		}
 	}
 	for _, plan := range moves.added {
-		next.replaceWriter(o, o.ByRef[plan.Ref], plan, rewritten)
+		next.replaceWriter(o, o.ByRef(plan.Ref), plan, rewritten)
 	}
 
 	stale := make(map[*model.Node]bool)
 	for relay := range rewritten {
-		for _, reader := range next.Readers[relay] {
+		for _, reader := range next.Readers(relay) {
 			stale[reader] = true
 		}
 	}
@@ -88,9 +124,9 @@ func (o *Outline) Next(graph *model.Graph, d *registry.Domain) *Outline {
 
 // outputsOf returns the entry in Outputs for a plan that is new to o.
 func (o *Outline) outputsOf(plan *model.Node) []ident.Name {
-	if former := o.ByRef[plan.Ref]; former != nil && ast.IsWriteLog(plan.Definition) && ast.IsWriteLog(former.Definition) {
+	if former := o.ByRef(plan.Ref); former != nil && ast.IsWriteLog(plan.Definition) && ast.IsWriteLog(former.Definition) {
 		lost, gained := ChangedRoutes(former, plan)
-		written := slices.Clone(o.Outputs[former])
+		written := append(make([]ident.Name, 0, len(o.Outputs(former))+len(gained)), o.Outputs(former)...)
 		for _, relay := range lost {
 			if at, found := slices.BinarySearch(written, relay); found {
 				written = slices.Delete(written, at, at+1)
@@ -128,24 +164,27 @@ func ChangedRoutes(old, next *model.Node) (before, after []ident.Name) {
 // replaceWriter updates Writers for an operator that has the plan old in previous, and next in o. Either
 // may be nil. It adds the relays that only one of them writes to rewritten.
 func (o *Outline) replaceWriter(previous *Outline, old, next *model.Node, rewritten map[ident.Name]bool) {
-	onlyNext := []*model.Node{next} // shared by the many relays of the write log
-	before, after := previous.Outputs[old], o.Outputs[next]
+	before, after := previous.Outputs(old), o.Outputs(next)
+	if old != nil && ast.IsWriteLog(old.Definition) {
+		old = anyWriteLog
+	}
+	if next != nil && ast.IsWriteLog(next.Definition) {
+		next = anyWriteLog
+	}
 	for len(before)+len(after) > 0 {
 		switch {
 		case len(before) > 0 && len(after) > 0 && before[0] == after[0]:
-			if len(o.Writers[after[0]]) == 1 {
-				o.Writers[after[0]] = onlyNext
-			} else {
-				removeUser(o.Writers, before[:1], old)
-				addUser(o.Writers, after[:1], next)
+			if old != next {
+				removeUser(&o.writers, before[:1], old)
+				addUser(&o.writers, after[:1], next)
 			}
 			before, after = before[1:], after[1:]
 		case len(after) == 0 || len(before) > 0 && before[0] < after[0]:
-			removeUser(o.Writers, before[:1], old)
+			removeUser(&o.writers, before[:1], old)
 			rewritten[before[0]] = true
 			before = before[1:]
 		default:
-			addUser(o.Writers, after[:1], next)
+			addUser(&o.writers, after[:1], next)
 			rewritten[after[0]] = true
 			after = after[1:]
 		}
@@ -154,27 +193,29 @@ func (o *Outline) replaceWriter(previous *Outline, old, next *model.Node, rewrit
 
 // addUser adds an operator to the readers or writers of some relays, in the order of PlansOf. It copies
 // the lists, which other outlines share.
-func addUser(users map[ident.Name][]*model.Node, relays []ident.Name, plan *model.Node) {
+func addUser(users *operatorLists, relays []ident.Name, plan *model.Node) {
 	for _, relay := range relays {
-		list := users[relay]
+		list := users.At(relay)
 		at := sort.Search(len(list), func(i int) bool { return Compare(list[i].Ref, plan.Ref) > 0 })
-		users[relay] = slices.Insert(slices.Clip(list), at, plan)
+		users.Set(relay, slices.Insert(slices.Clip(list), at, plan))
 	}
 }
 
 // removeUser undoes addUser.
-func removeUser(users map[ident.Name][]*model.Node, relays []ident.Name, plan *model.Node) {
+func removeUser(users *operatorLists, relays []ident.Name, plan *model.Node) {
 	for _, relay := range relays {
-		users[relay] = slices.DeleteFunc(slices.Clone(users[relay]), func(other *model.Node) bool { return other == plan })
-		if len(users[relay]) == 0 {
-			delete(users, relay)
+		rest := slices.DeleteFunc(slices.Clone(users.At(relay)), func(other *model.Node) bool { return other == plan })
+		if len(rest) == 0 {
+			users.Delete(relay)
+		} else {
+			users.Set(relay, rest)
 		}
 	}
 }
 
 // Created returns the revision that created an operator, or 0 if there is none.
 func (o *Outline) Created(ref ident.Ref) ident.Revision {
-	if o.ByRef[ref] == nil {
+	if o.ByRef(ref) == nil {
 		return 0
 	}
 	return o.definitions.At(registry.Key{Kind: ref.Kind, Name: ref.Name}).Created
@@ -183,7 +224,7 @@ func (o *Outline) Created(ref ident.Ref) ident.Revision {
 // Redefined returns the operators whose stored definitions differ in d, even if only in their revisions.
 func (o *Outline) Redefined(d *registry.Domain) (plans []*model.Node) {
 	for key := range sorted.Changed(o.definitions, d.Definitions) {
-		if plan := o.ByRef[key.In(d.Name)]; plan != nil {
+		if plan := o.ByRef(key.In(d.Name)); plan != nil {
 			plans = append(plans, plan)
 		}
 	}
@@ -202,7 +243,7 @@ func (o *Outline) findQueueing(d *registry.Domain) {
 			o.queueing[plan.Ref] = d.Definitions.Has(key) && d.HasState(key)
 		}
 		if IsSource(plan) || reached && ast.StateOf(plan.Ref.Kind) != ast.StoresRows {
-			for _, relay := range o.Outputs[plan] {
+			for _, relay := range o.Outputs(plan) {
 				waited[relay] = true
 			}
 		}
@@ -216,14 +257,14 @@ func (o *Outline) MayQueue(emitter ident.Ref) bool { return o.queueing[emitter] 
 // SharesView reports whether an emitter depends on a table or view of SQL that has other readers, which
 // its backpressure would stop. The relays of NSPL are meant to apply that of each reader to all.
 func (o *Outline) SharesView(emitter ident.Ref) bool {
-	plan := o.ByRef[emitter]
+	plan := o.ByRef(emitter)
 	if plan == nil || !plan.Attached {
 		return false
 	}
 	isGenerated := func(writer *model.Node) bool { return ast.IsGenerated(writer.Definition) }
 	sqlInputs := func(reader *model.Node) []ident.Name {
 		return slices.DeleteFunc(InputsOf(reader), func(relay ident.Name) bool {
-			return !slices.ContainsFunc(o.Writers[relay], isGenerated)
+			return !slices.ContainsFunc(o.Writers(relay), isGenerated)
 		})
 	}
 
@@ -235,7 +276,7 @@ func (o *Outline) SharesView(emitter ident.Ref) bool {
 	isOther := func(reader *model.Node) bool { return !slices.Contains(upstream, reader) }
 	for _, reader := range upstream {
 		for _, relay := range sqlInputs(reader) {
-			if slices.ContainsFunc(o.Readers[relay], isOther) {
+			if slices.ContainsFunc(o.Readers(relay), isOther) {
 				return true
 			}
 		}
@@ -250,13 +291,13 @@ func (o *Outline) Upstream(from []*model.Node) []*model.Node {
 
 // Downstream returns the given operators and all that they feed, the last in the graph first.
 func (o *Outline) Downstream(from []*model.Node) []*model.Node {
-	return Reachable(from, o.Readers, func(plan *model.Node) []ident.Name { return o.Outputs[plan] })
+	return Reachable(from, o.Readers, o.Outputs)
 }
 
 // Reachable searches depth first from each operator through its relays to their neighbours. It
 // returns the operators in postorder.
 func Reachable(
-	from []*model.Node, neighbours map[ident.Name][]*model.Node, relays func(*model.Node) []ident.Name,
+	from []*model.Node, neighbours func(ident.Name) []*model.Node, relays func(*model.Node) []ident.Name,
 ) (order []*model.Node) {
 	seen, crossed := make(map[*model.Node]bool, len(from)), make(map[ident.Name]bool, len(from))
 	var visit func([]*model.Node)
@@ -269,7 +310,7 @@ func Reachable(
 			for _, relay := range relays(plan) {
 				if !crossed[relay] {
 					crossed[relay] = true
-					visit(neighbours[relay])
+					visit(neighbours(relay))
 				}
 			}
 			order = append(order, plan)
@@ -313,7 +354,7 @@ func (o *Outline) TablesOf(emitter *model.Node) (tables []*model.Node) {
 	if model.PlanOf[model.Emitter](emitter).Changes == nil {
 		return nil
 	}
-	for _, writer := range o.Writers[emitter.Inputs[0].Relay.Ref.Name] {
+	for _, writer := range o.Writers(emitter.Inputs[0].Relay.Ref.Name) {
 		if writer.Ref.Kind == ident.KindResultTable {
 			tables = append(tables, writer)
 		}
@@ -326,7 +367,7 @@ func (o *Outline) TouchesRescaled(plan *model.Node, next *model.Graph) bool {
 	if ast.IsWriteLog(plan.Definition) { // its many relays are unbranched
 		return false
 	}
-	relays := slices.Concat(InputsOf(plan), o.Outputs[plan])
+	relays := slices.Concat(InputsOf(plan), o.Outputs(plan))
 	for _, d := range plan.Dependencies {
 		relays = append(relays, d.Relay.Ref.Name)
 	}

@@ -52,31 +52,20 @@ type commitCounts struct {
 	published Number
 	exact     bool
 
-	// writable is Group.WritableTables. written has those whose changes are not published yet.
-	writable, written map[ident.Name]bool
+	// written has the Group.WritableTables whose changes are not published yet.
+	written map[ident.Name]bool
 	// affected has the operators downstream of the commits that the closing epoch publishes.
 	affected map[ident.Name]bool
 	// recovered is Coordinator.recovered for that epoch.
 	recovered bool
 }
 
-// WritableTables returns a new set of the operators that directly follow the write log.
-func (g *Group) WritableTables() map[ident.Name]bool {
-	tables := make(map[ident.Name]bool)
-	for _, readers := range g.Operators[g.WriteLog].Next {
-		for _, name := range readers {
-			tables[name] = true
-		}
-	}
-	return tables
-}
-
 // CommitCount returns the count of a result table as of the last epoch. ok is false if the table has
 // not been behind, or if its rows also depend on a source.
 func (c *Coordinator) CommitCount(table ident.Name) (_ CommitCount, ok bool) {
 	count, ok := c.targets.commits.byOperator[table]
-	op := c.group.Operators[table]
-	return count, ok && len(op.Gates) == 0 && op.Eventual == "" && !op.Ungated && !c.targets.commits.writable[table]
+	op := c.group.Operators.At(table)
+	return count, ok && len(op.Gates) == 0 && op.Eventual == "" && !op.Ungated && !c.group.WritableTables.Has(table)
 }
 
 // CountsAreExact reports whether the counts are sure to include the commits of the last epoch.
@@ -86,7 +75,6 @@ func (c *Coordinator) CountsAreExact() bool { return c.targets.commits.exact }
 func (c *Coordinator) startCounts() {
 	counts := &c.targets.commits
 	counts.byOperator = make(map[ident.Name]CommitCount)
-	counts.writable = c.group.WritableTables()
 	counts.written = make(map[ident.Name]bool)
 	counts.affected = make(map[ident.Name]bool)
 
@@ -114,7 +102,7 @@ func (c *Coordinator) startCounts() {
 // addViewOperators adds the operators above a reader to a set, up to the nearest tables.
 func (c *Coordinator) addViewOperators(set map[ident.Name]bool, reader ident.Name) {
 	for _, producer := range c.producersOf(reader) {
-		if !set[producer] && c.group.Operators[producer].Table == "" {
+		if !set[producer] && c.group.Operators.At(producer).Table == "" {
 			set[producer] = true
 			c.addViewOperators(set, producer)
 		}
@@ -150,7 +138,7 @@ func (c *Coordinator) addCommits() {
 	counts.recovered = c.recovered
 	for s := range c.answers {
 		for _, name := range s.Changed {
-			if counts.writable[name] {
+			if c.group.WritableTables.Has(name) {
 				counts.written[name] = true
 			}
 		}
@@ -159,7 +147,7 @@ func (c *Coordinator) addCommits() {
 		return
 	}
 	for table := range counts.written {
-		if c.group.Operators[table].Level <= c.state.Level && !c.state.Loading[table] {
+		if c.group.Operators.At(table).Level <= c.state.Level && !c.state.Loading[table] {
 			c.addDownstream(counts.affected, table)
 		}
 	}
@@ -189,7 +177,7 @@ func (c *Coordinator) publishCounts() {
 	}
 	clear(counts.written)
 	for name := range c.state.Loading {
-		if counts.writable[name] {
+		if c.group.WritableTables.Has(name) {
 			counts.written[name] = true
 		}
 		_, known := counts.byOperator[name]
@@ -236,7 +224,7 @@ func (c *Coordinator) lacksAtMostOneCommit(name ident.Name) bool {
 // awaitsSource reports whether an operator is omitted only because a source is loading.
 func (c *Coordinator) awaitsSource(name ident.Name) bool {
 	_, stalled := c.stalled.causes[name]
-	return len(c.group.Operators[name].Gates) > 0 && !stalled && c.loading[name].LaggingSince == 0
+	return len(c.group.Operators.At(name).Gates) > 0 && !stalled && c.loading[name].LaggingSince == 0
 }
 
 // updateMerged sets State.Merged.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/nervix-go/nervix/host/kernel/hashtrie"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 )
 
@@ -17,12 +18,14 @@ func commitOperator(level int, table string, next ...ident.Name) Operator {
 	}
 }
 
+var onlyIDs = hashtrie.Of(map[ident.Name]bool{"ids": true})
+
 // newCommitScript drives log -> ids -> sum -> totals, where ids is a writable table.
 func newCommitScript(t *testing.T, records map[ident.Name]Record) *script {
 	op := commitOperator
-	group := &Group{WriteLog: "log", Operators: map[ident.Name]Operator{
+	group := &Group{WriteLog: "log", WritableTables: onlyIDs, Operators: hashtrie.Of(map[ident.Name]Operator{
 		"log": op(0, "", "ids"), "ids": op(2, "i", "sum"), "sum": op(4, "", "totals"), "totals": op(6, "t"),
-	}}
+	})}
 	s := &script{Coordinator: NewCoordinator(group, records, 100), t: t}
 	s.answer(Summary{})
 	return s
@@ -91,10 +94,10 @@ func TestOrderedTargetQueuesEachCommitUpToALimit(t *testing.T) {
 // newChainScript adds rank between ids and sum, and a second sum with its table beside the first.
 func newChainScript(t *testing.T) *script {
 	group := newCommitScript(t, nil).group
-	group.Operators["rank"] = commitOperator(3, "", "sum", "sum2")
-	group.Operators["ids"].Next["out"] = []ident.Name{"rank"}
-	group.Operators["sum2"] = commitOperator(4, "", "totals2")
-	group.Operators["totals2"] = commitOperator(6, "t2")
+	group.Operators.Set("rank", commitOperator(3, "", "sum", "sum2"))
+	group.Operators.At("ids").Next["out"] = []ident.Name{"rank"}
+	group.Operators.Set("sum2", commitOperator(4, "", "totals2"))
+	group.Operators.Set("totals2", commitOperator(6, "t2"))
 	s := &script{Coordinator: NewCoordinator(group, nil, 100), t: t}
 	s.answer(Summary{})
 	s.publishChain(false, Summary{}, Summary{})
@@ -150,8 +153,8 @@ func TestSuccessorContinuesTheTargetsThatAChangeLeavesAlone(t *testing.T) {
 		target := s.state.Targets["sum"]
 
 		group := newChainScript(t).group
-		group.Operators["new"] = commitOperator(8, "n")
-		group.Operators[input].Next["feed"] = []ident.Name{"new"}
+		group.Operators.Set("new", commitOperator(8, "n"))
+		group.Operators.At(input).Next["feed"] = []ident.Name{"new"}
 		s.Coordinator = s.Successor(group, map[ident.Name]Record{"totals": s.records.of("totals")})
 		s.answer(Summary{})
 		wantEqual(t, continues, s.state.Targets["sum"] == target)
@@ -179,10 +182,10 @@ func TestStateTellsOfWritersAndOrderedReaders(t *testing.T) {
 // newChangesScript drives log -> ids -> join -> guests -> totals, where guests reads CHANGES.
 func newChangesScript(t *testing.T, records map[ident.Name]Record) (_ *script, publish func(join, guests Summary)) {
 	op := commitOperator
-	group := &Group{WriteLog: "log", Operators: map[ident.Name]Operator{
+	group := &Group{WriteLog: "log", WritableTables: onlyIDs, Operators: hashtrie.Of(map[ident.Name]Operator{
 		"log": op(0, "", "ids"), "ids": op(2, "i", "join"), "join": op(3, "", "guests"), "guests": op(4, "", "totals"),
 		"totals": op(6, "t"),
-	}}
+	})}
 	s := &script{Coordinator: NewCoordinator(group, records, 100), t: t}
 	s.answer(Summary{})
 	return s, func(join, guests Summary) {

@@ -18,7 +18,8 @@ import (
 // Until the record of an epoch is being written, the coordinator may return to Open with the same number,
 // because no reader can have seen that epoch. This is its only means of recovery.
 type Coordinator struct {
-	group *Group
+	group  *Group
+	census census
 	// shards lists those with members. recipients also has the observers.
 	shards, recipients []ident.Shard
 	// levels has the shards that have operators of each level.
@@ -72,11 +73,21 @@ type Actions struct {
 	Wait time.Duration
 }
 
-// NewCoordinator returns a coordinator that continues from durable records. Only those of a Successor may
-// follow another. Its rounds follow round, and must differ from those of its predecessors.
+// NewCoordinator returns a coordinator that continues from durable records, none of which may follow another.
+// Its rounds follow round, and must differ from those of its predecessors.
 func NewCoordinator(g *Group, records map[ident.Name]Record, round uint64) *Coordinator {
+	c := newCoordinator(g, census{}.next(&Group{}, g), round)
+	for name := range g.Operators.Keys() {
+		c.adoptRecord(name, records[name])
+	}
+	c.updateViews()
+	return c
+}
+
+// newCoordinator returns a coordinator without records.
+func newCoordinator(g *Group, members census, round uint64) *Coordinator {
 	c := &Coordinator{
-		group: g, levels: make(map[int][]ident.Shard), summaries: make(map[ident.Shard]Summary),
+		group: g, census: members, levels: members.levels(), summaries: make(map[ident.Shard]Summary),
 		records: recordSet{commonName: "#" + strconv.FormatUint(round, 36), own: make(map[ident.Name]Record)},
 		state:   State{Round: round, Epoch: 1}, reopen: true,
 		targets: targetSet{
@@ -85,22 +96,19 @@ func NewCoordinator(g *Group, records map[ident.Name]Record, round uint64) *Coor
 			abandoning: make(map[ident.Name]bool),
 		},
 	}
-	for name, op := range g.Operators {
-		shards, known := c.levels[op.Level]
-		if !known || !slices.Equal(shards, op.Shards) { // most operators of a level have the same
-			c.levels[op.Level] = union(shards, op.Shards)
-		}
-		if op.Table != "" && records[name].Follows == "" {
-			c.records.own[name] = records[name]
-			c.state.Epoch = max(c.state.Epoch, records[name].Published+1)
-		}
-	}
 	for _, shards := range c.levels {
 		c.shards = union(c.shards, shards)
 	}
-	c.updateViews()
 	c.recipients = union(c.shards, g.Observers)
 	return c
+}
+
+// adoptRecord sets the initial record of an operator, if that is a table which does not follow the common one.
+func (c *Coordinator) adoptRecord(name ident.Name, r Record) {
+	if r.Follows == "" && c.group.Operators.At(name).Table != "" {
+		c.records.own[name] = r
+		c.state.Epoch = max(c.state.Epoch, r.Published+1)
+	}
 }
 
 // union returns the distinct elements of two lists in ascending order.
@@ -424,7 +432,7 @@ func (c *Coordinator) omit(nearest map[ident.Name]Delay, spared map[ident.Name]b
 			return
 		}
 		omitted[name], causes[name] = true, cause
-		for relay, readers := range c.group.Operators[name].Next {
+		for relay, readers := range c.group.Operators.At(name).Next {
 			if cause.LaggingSince != 0 && relay == c.group.EarlyExports[name] {
 				continue
 			}

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nervix-go/nervix/host/kernel/hashtrie"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 )
@@ -27,10 +28,10 @@ func newScript(t *testing.T, records map[ident.Name]Record) *script {
 			Next: map[ident.Name][]ident.Name{"out": next},
 		}
 	}
-	group := &Group{Operators: map[ident.Name]Operator{
+	group := &Group{Operators: hashtrie.Of(map[ident.Name]Operator{
 		"source": op(0, "", "sum"), "sum": op(2, "", "totals"), "totals": op(4, "t"),
 		"replay": op(0, "", "copy"), "copy": op(2, "c"),
-	}}
+	})}
 	s := &script{Coordinator: NewCoordinator(group, records, 100), t: t}
 	s.answer(Summary{})
 	return s

@@ -5,6 +5,7 @@ package epoch
 import (
 	"time"
 
+	"github.com/nervix-go/nervix/host/kernel/hashtrie"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 )
 
@@ -15,8 +16,9 @@ type GroupID uint64
 // Group describes the operators that share epochs. It is immutable, and all shards derive the same one.
 type Group struct {
 	ID GroupID
-	// Operators has the gates and stateful operators.
-	Operators map[ident.Name]Operator
+	// Operators has the gates and stateful operators. A group that is derived from another shares the
+	// unchanged entries with it, and its users then visit only the others.
+	Operators hashtrie.Map[ident.Name, Operator]
 	// Observers lists the shards that have readers of the group's relays, but no member. No round waits for them.
 	Observers []ident.Shard
 	// Deferred means that nobody reads intermediate results, so that epochs close only on request.
@@ -28,6 +30,8 @@ type Group struct {
 	GuestInputs map[ident.Name]bool
 	// WriteLog names the operator whose commits wait for the epochs. If it is empty, no gate is stalled.
 	WriteLog ident.Name
+	// WritableTables has the operators that directly follow WriteLog.
+	WritableTables hashtrie.Map[ident.Name, bool]
 	// EarlyExports has, by result table, the relay on which it sends the rows of its sinks to a pending
 	// generation. A lag does not spread along it, so that a view that lags can be replaced. Those rows must be
 	// complete only after the switch.

@@ -114,7 +114,7 @@ func (c *Coordinator) nextRecords() (store map[string]Record) {
 		store[s.commonName] = s.nextCommon
 	}
 	for table, r := range s.changed {
-		store[c.group.Operators[table].Table] = r
+		store[c.group.Operators.At(table).Table] = r
 	}
 	return store
 }
@@ -138,7 +138,7 @@ func (c *Coordinator) visitExceptions(visit func(table ident.Name)) {
 	// A table stays behind the common record if it is loading or at a target, or has not finished its pass.
 	for _, behind := range []iter.Seq[ident.Name]{maps.Keys(c.state.Loading), maps.Keys(c.targets.reached)} {
 		for name := range behind {
-			if c.group.Operators[name].Table != "" {
+			if c.group.Operators.At(name).Table != "" {
 				visit(name)
 			}
 		}
@@ -153,7 +153,7 @@ func (c *Coordinator) visitExceptions(visit func(table ident.Name)) {
 		if summary.OthersPassed >= c.records.common.Pass {
 			continue
 		}
-		for name, op := range c.group.Operators {
+		for name, op := range c.group.Operators.All() {
 			if op.Table != "" {
 				visit(name)
 			}
@@ -175,7 +175,7 @@ func (c *Coordinator) nextRecord(table ident.Name) Record {
 		r.Lagging = r.Lagging || cause.LaggingSince != 0
 	case r.Published == 0:
 		r.Loading = r.Loading || !loading // it waits for a stalled gate
-	case !r.Loading && c.stalled.outdated[table] && len(c.group.Operators[table].Gates) > 0:
+	case !r.Loading && c.stalled.outdated[table] && len(c.group.Operators.At(table).Gates) > 0:
 		r.Loading, r.Lagging = true, true
 	}
 	if c.publishing {
@@ -184,7 +184,7 @@ func (c *Coordinator) nextRecord(table ident.Name) Record {
 	if c.publishing && r.Lagging {
 		r.Merges = c.mergeScope(table)
 	}
-	shards := c.group.Operators[table].Shards
+	shards := c.group.Operators.At(table).Shards
 	for _, shard := range shards {
 		if pass := c.summaries[shard].Split[table]; pass > r.LastSplit {
 			r.LastSplit = pass

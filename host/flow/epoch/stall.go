@@ -81,7 +81,7 @@ func (c *Coordinator) relatedGates(gate ident.Name) []ident.Name {
 
 	// The group does not record which of its aligned gates read the same table.
 	var aligned []ident.Name
-	for name, op := range c.group.Operators {
+	for name, op := range c.group.Operators.All() {
 		connect(op.Gates)
 		if op.Aligned {
 			aligned = append(aligned, name)
@@ -198,7 +198,7 @@ func (c *Coordinator) addOutdated() {
 
 // addDownstream adds the operators behind one to a set, and returns those that are new in it.
 func (c *Coordinator) addDownstream(set map[ident.Name]bool, from ident.Name) (added []ident.Name) {
-	for relay, readers := range c.group.Operators[from].Next {
+	for relay, readers := range c.group.Operators.At(from).Next {
 		for _, name := range readers {
 			if set[name] || relay == c.group.EarlyExports[from] {
 				continue

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/nervix-go/nervix/host/kernel/hashtrie"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 )
 
@@ -13,18 +14,19 @@ import (
 // that the change has not touched, so their readers still get each commit. c must have no write in flight, and
 // must not be used afterwards.
 //
-// The records may follow c.CommonRecord, provided that no table outside g does. The successor then takes it over,
-// and need not write the record of each table again.
+// records must have those of c.UnsharedRecords(g). The tables that it omits follow c.CommonRecord, and so may
+// those that it has, provided that no table outside g does. The successor then takes that record over, and
+// need not write the record of each table again.
 func (c *Coordinator) Successor(g *Group, records map[ident.Name]Record) *Coordinator {
-	next := NewCoordinator(g, records, c.state.Round+1) // the IDs of targets are rounds, and must ascend
-	for _, r := range records {
-		if r.Follows != "" {
-			next.records.commonName, next.records.common = c.records.commonName, c.records.common
-			next.state.Epoch = max(next.state.Epoch, c.records.common.Published+1)
-			next.updateViews()
-			break
-		}
+	next := newCoordinator(g, c.census.next(c.group, g), c.state.Round+1) // the IDs of targets are rounds
+	for name, r := range records {
+		next.adoptRecord(name, r)
 	}
+	if len(next.records.own) < next.census.tables {
+		next.records.commonName, next.records.common = c.records.commonName, c.records.common
+		next.state.Epoch = max(next.state.Epoch, c.records.common.Published+1)
+	}
+	next.updateViews()
 
 	counts := c.targets.commits.byOperator
 	if counts == nil { // c has had no epoch
@@ -43,12 +45,18 @@ func (c *Coordinator) Successor(g *Group, records map[ident.Name]Record) *Coordi
 	return next
 }
 
+// UnsharedRecords returns the operators of a later group, except for those that are sure to follow
+// c.CommonRecord. The list may have duplicates and dropped operators. c must have no write in flight.
+func (c *Coordinator) UnsharedRecords(g *Group) []ident.Name {
+	changed := slices.Collect(hashtrie.Changed(c.group.Operators, g.Operators))
+	return slices.AppendSeq(changed, maps.Keys(c.records.own))
+}
+
 // adoptTarget removes the dropped operators from a target of the previous coordinator. It reports false if a
 // member has other inputs now, or a new reader. That could not follow, and might never get an epoch.
 func (c *Coordinator) adoptTarget(t *target, previous *Coordinator) bool {
 	isDropped := func(name ident.Name) bool {
-		_, exists := c.group.Operators[name]
-		return !exists
+		return !c.group.Operators.Has(name)
 	}
 	maps.DeleteFunc(t.members, func(name ident.Name, _ bool) bool { return isDropped(name) })
 	maps.DeleteFunc(t.firstIDs, func(name ident.Name, _ TargetID) bool { return isDropped(name) })
@@ -60,7 +68,7 @@ func (c *Coordinator) adoptTarget(t *target, previous *Coordinator) bool {
 	readers := make(map[ident.Name]bool)
 	for name := range t.members {
 		sameProducers := slices.Equal(union(c.producersOf(name), nil), union(previous.producersOf(name), nil))
-		if !sameProducers || c.group.Operators[name].Table != previous.group.Operators[name].Table {
+		if !sameProducers || c.group.Operators.At(name).Table != previous.group.Operators.At(name).Table {
 			return false
 		}
 		c.addDownstream(readers, name)

@@ -130,7 +130,7 @@ func (c *Coordinator) addLags() {
 		}
 	}
 	for name, r := range set.lags {
-		if c.group.Operators[name].Level == c.state.Level {
+		if c.group.Operators.At(name).Level == c.state.Level {
 			c.omitReaders(name, !r.Working, r.Cause)
 		}
 	}

@@ -3,8 +3,10 @@
 package epoch
 
 import (
+	"maps"
 	"testing"
 
+	"github.com/nervix-go/nervix/host/kernel/hashtrie"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 )
 
@@ -19,7 +21,9 @@ func newLaggingChain(t *testing.T) *script {
 // regroup replaces the coordinator by its successor for a changed chain.
 func (s *script) regroup(change func(map[ident.Name]Operator)) {
 	group := newChainScript(s.t).group
-	change(group.Operators)
+	operators := maps.Collect(group.Operators.All())
+	change(operators)
+	group.Operators = hashtrie.Of(operators)
 	s.Coordinator = s.Successor(group, map[ident.Name]Record{"totals": s.records.of("totals")})
 }
 
@@ -38,7 +42,7 @@ func TestExtendedTargetKeepsItsDeferredInputs(t *testing.T) {
 
 func TestTargetIsNotExtendedThroughAMixedInput(t *testing.T) {
 	s := newChainScript(t)
-	s.group.Operators["ids"].Next["direct"] = []ident.Name{"sum"}
+	s.group.Operators.At("ids").Next["direct"] = []ident.Name{"sum"}
 	s.targets.producers = nil
 	s.publishChain(true, Summary{}, revising(LongCycle, true, "sum"))
 	s.publishChain(false, revising(LongCycle, true, "rank"), Summary{})

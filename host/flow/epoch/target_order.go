@@ -158,9 +158,9 @@ func (c *Coordinator) hasWholeInput(t *target) bool {
 
 // sharesShardWithProducers reports whether a reader and the nearest operators above it all run in one shard.
 func (c *Coordinator) sharesShardWithProducers(reader ident.Name) bool {
-	shards := c.group.Operators[reader].Shards
+	shards := c.group.Operators.At(reader).Shards
 	for _, producer := range c.producersOf(reader) {
-		shards = union(shards, c.group.Operators[producer].Shards)
+		shards = union(shards, c.group.Operators.At(producer).Shards)
 	}
 	return len(shards) == 1
 }

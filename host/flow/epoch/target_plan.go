@@ -83,7 +83,7 @@ func (c *Coordinator) findMembers(t *target) {
 		t.needsRejoin = t.needsRejoin || c.group.LookupInputs[name] || c.targets.missed[name]
 	}
 	upstreamFirst := slices.SortedFunc(maps.Keys(t.readers), func(a, b ident.Name) int {
-		return cmp.Compare(c.group.Operators[a].Level, c.group.Operators[b].Level)
+		return cmp.Compare(c.group.Operators.At(a).Level, c.group.Operators.At(b).Level)
 	})
 	for _, name := range upstreamFirst {
 		awaitsRejoin := c.group.Rebuilding[name] || c.isNewChangeReader(name)
@@ -97,7 +97,7 @@ func (c *Coordinator) findMembers(t *target) {
 			continue
 		}
 		t.members[name], t.deferred[name] = true, inputs
-		if c.group.Operators[name].Table != "" {
+		if c.group.Operators.At(name).Table != "" {
 			t.tables = append(t.tables, name)
 		}
 	}
@@ -106,11 +106,11 @@ func (c *Coordinator) findMembers(t *target) {
 // isNewChangeReader reports whether an operator reads CHANGES for a view that has had no epoch. If it began at a
 // target, the next one would merge commits.
 func (c *Coordinator) isNewChangeReader(name ident.Name) bool {
-	if !c.needsEachCommit(name) || c.group.Operators[name].Table != "" {
+	if !c.needsEachCommit(name) || c.group.Operators.At(name).Table != "" {
 		return false
 	}
 	for _, reader := range c.addDownstream(make(map[ident.Name]bool), name) {
-		if c.group.Operators[reader].Table != "" && c.records.of(reader).Published != 0 {
+		if c.group.Operators.At(reader).Table != "" && c.records.of(reader).Published != 0 {
 			return false
 		}
 	}
@@ -142,7 +142,7 @@ func (c *Coordinator) inputsToDefer(t *target, reader ident.Name) (inputs []int,
 		inputs = append(inputs, i)
 	}
 	covered := len(inputs) > 0 || !slices.ContainsFunc(c.producersOf(reader), isOutside)
-	return inputs, covered && !c.group.Operators[reader].Ungated
+	return inputs, covered && !c.group.Operators.At(reader).Ungated
 }
 
 // producersOf returns the nearest operators above a reader whose rows can change. That omits
@@ -153,7 +153,7 @@ func (c *Coordinator) producersOf(reader ident.Name) []ident.Name {
 		return set.producers[reader]
 	}
 	changing := make(map[ident.Name]bool)
-	for name, op := range c.group.Operators {
+	for name, op := range c.group.Operators.All() {
 		if op.Level == 0 || op.Ungated || name == c.group.WriteLog {
 			changing[name] = true
 		}
@@ -161,7 +161,7 @@ func (c *Coordinator) producersOf(reader ident.Name) []ident.Name {
 	}
 	set.producers = make(map[ident.Name][]ident.Name)
 	for name := range changing {
-		for _, readers := range c.group.Operators[name].Next {
+		for _, readers := range c.group.Operators.At(name).Next {
 			for _, next := range readers {
 				set.producers[next] = append(set.producers[next], name)
 			}

@@ -51,7 +51,7 @@ func (c *Coordinator) splitTarget(t *target) *target {
 			}
 			slow.deferred[name] = inputs
 		}
-		if slow.members[name] && c.group.Operators[name].Table != "" {
+		if slow.members[name] && c.group.Operators.At(name).Table != "" {
 			slow.tables = append(slow.tables, name)
 		}
 	}

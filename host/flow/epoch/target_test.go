@@ -45,7 +45,7 @@ func TestLaggingViewIsPublishedAtItsTarget(t *testing.T) {
 
 func TestViewThatCannotDeferIsNotPublishedAtATarget(t *testing.T) {
 	s := newScript(t, nil)
-	s.group.Operators["sum"].Next["other"] = []ident.Name{"copy"}
+	s.group.Operators.At("sum").Next["other"] = []ident.Name{"copy"}
 	s.publish(Summary{})
 	if s.publishRevising(LongCycle, true) != 0 {
 		t.Error("the operator gets a target, although it can rejoin")
@@ -62,10 +62,10 @@ func TestViewThatCannotDeferIsNotPublishedAtATarget(t *testing.T) {
 // A view can catch up while its reader keeps their target. It lags again when it defers the next commit.
 func TestCurrentViewLagsAgainAtItsTarget(t *testing.T) {
 	s := newScript(t, nil)
-	operators, shards := s.group.Operators, []ident.Shard{0, 1}
-	operators["totals"].Next["out"] = []ident.Name{"rank"}
-	operators["rank"] = Operator{Role: Role{Level: 5}, Shards: shards, Next: map[ident.Name][]ident.Name{"out": {"top"}}}
-	operators["top"] = Operator{Role: Role{Level: 6}, Shards: shards, Table: "top"}
+	operators, shards := &s.group.Operators, []ident.Shard{0, 1}
+	operators.At("totals").Next["out"] = []ident.Name{"rank"}
+	operators.Set("rank", Operator{Role: Role{Level: 5}, Shards: shards, Next: map[ident.Name][]ident.Name{"out": {"top"}}})
+	operators.Set("top", Operator{Role: Role{Level: 6}, Shards: shards, Table: "top"})
 	s.Coordinator = NewCoordinator(s.group, nil, 100)
 	s.answer(Summary{})
 	publish := func(sum, rank Summary) View {
@@ -87,17 +87,18 @@ func TestCurrentViewLagsAgainAtItsTarget(t *testing.T) {
 // newJoinScript joins sum with a second ranking of the source.
 func newJoinScript(t *testing.T) *script {
 	s := newScript(t, nil)
-	operators := s.group.Operators
+	operators := &s.group.Operators
 	add := func(name ident.Name, level int, next ident.Name) {
-		operators[name] = Operator{
+		op := Operator{
 			Role: Role{Level: level}, Shards: []ident.Shard{0, 1}, Next: map[ident.Name][]ident.Name{"out": {next}},
 		}
+		operators.Set(name, op)
 	}
 	add("sum", 2, "join")
 	add("rank", 2, "join")
 	add("join", 3, "totals")
 	add("stateless", 4, "totals")
-	operators["source"].Next["out"] = []ident.Name{"sum", "rank"}
+	operators.At("source").Next["out"] = []ident.Name{"sum", "rank"}
 	s.group.DeferrableInputs = map[ident.Name][][]ident.Name{"join": {{"sum"}, {"rank"}}}
 	s.Coordinator = NewCoordinator(s.group, nil, 100)
 	s.answer(Summary{})
@@ -195,11 +196,11 @@ func wantEqual[T any](t *testing.T, want, got T) {
 // newStackScript has a view of sum, which a join reads together with the source.
 func newStackScript(t *testing.T) *script {
 	s := newScript(t, nil)
-	operators, shards := s.group.Operators, []ident.Shard{0, 1}
-	operators["source"].Next["out"] = []ident.Name{"sum", "join"}
-	operators["totals"].Next["out"] = []ident.Name{"join"}
-	operators["join"] = Operator{Role: Role{Level: 5}, Shards: shards, Next: map[ident.Name][]ident.Name{"out": {"top"}}}
-	operators["top"] = Operator{Role: Role{Level: 6}, Shards: shards, Table: "top"}
+	operators, shards := &s.group.Operators, []ident.Shard{0, 1}
+	operators.At("source").Next["out"] = []ident.Name{"sum", "join"}
+	operators.At("totals").Next["out"] = []ident.Name{"join"}
+	operators.Set("join", Operator{Role: Role{Level: 5}, Shards: shards, Next: map[ident.Name][]ident.Name{"out": {"top"}}})
+	operators.Set("top", Operator{Role: Role{Level: 6}, Shards: shards, Table: "top"})
 	s.group.DeferrableInputs = map[ident.Name][][]ident.Name{"join": {{"totals"}, {"source"}}}
 	s.Coordinator = NewCoordinator(s.group, nil, 100)
 	s.answer(Summary{})
@@ -284,8 +285,8 @@ func TestOnePartitionCanAbandonATarget(t *testing.T) {
 // The cheap ranking must not wait for the runaway one, yet their join needs both at one target.
 func TestSlowOperatorWaitsForTheTargetOfItsPartner(t *testing.T) {
 	s := newJoinScript(t)
-	s.group.Operators["sum"].Next["other"] = []ident.Name{"own"}
-	s.group.Operators["own"] = Operator{Role: Role{Level: 3}, Shards: []ident.Shard{0, 1}, Table: "own"}
+	s.group.Operators.At("sum").Next["other"] = []ident.Name{"own"}
+	s.group.Operators.Set("own", Operator{Role: Role{Level: 3}, Shards: []ident.Shard{0, 1}, Table: "own"})
 	publish := func(sumWorks, rankWorks bool) (sum, rank TargetID) {
 		rankings := revising(LongCycle, sumWorks, "sum")
 		rankings.Lags["rank"] = revising(ExcessiveCycle, rankWorks, "rank").Lags["rank"]
@@ -311,9 +312,9 @@ func TestSlowOperatorWaitsForTheTargetOfItsPartner(t *testing.T) {
 // A member that the last epoch has omitted may still have rows of the target to pass on.
 func TestTargetIsNotSplitFromAnOmittedMember(t *testing.T) {
 	s := newStackScript(t)
-	s.group.Operators["sum"].Next["other"] = []ident.Name{"copy"}
-	delete(s.group.Operators, "replay")
-	s.group.Operators["copy"] = Operator{Role: Role{Level: 4}, Shards: []ident.Shard{0, 1}, Table: "copy"}
+	s.group.Operators.At("sum").Next["other"] = []ident.Name{"copy"}
+	s.group.Operators.Delete("replay")
+	s.group.Operators.Set("copy", Operator{Role: Role{Level: 4}, Shards: []ident.Shard{0, 1}, Table: "copy"})
 	working, reached := revising(LongCycle, true, "sum"), revising(LongCycle, false, "sum")
 	s.publishStack(working, Summary{}, true)
 	s.publishStack(working, Summary{}, true)

@@ -432,9 +432,7 @@ func (b *gateBench) observe(command, want string) string {
 		add(true, r.Cut["retry"])
 	case "time":
 		question := upstream.Question{Task: b.task, Idle: []origins.Idleness{{Timeout: time.Minute}}}
-		b.hub.SetFeeds(upstream.Feeds{
-			Kept: func(ident.Task) bool { return true }, Tasks: func(ident.Ref) []ident.Task { return nil },
-		})
+		b.hub.SetFeeds(upstream.Feeds{Tasks: func(ident.Ref) []ident.Task { return nil }})
 		add(true, b.hub.Answer(question, time.Now().UnixNano()).Progress[0].Time/1e9)
 	case "report":
 		add(r.Round != b.State().Round, "stale")

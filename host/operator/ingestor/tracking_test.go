@@ -19,6 +19,7 @@ import (
 
 	origins "github.com/nervix-go/nervix/host/flow/origin"
 	"github.com/nervix-go/nervix/host/kernel/batch"
+	"github.com/nervix-go/nervix/host/kernel/hashtrie"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/operator/connector"
@@ -131,7 +132,7 @@ func runTracked(t *testing.T, text string, lines []string, d *disk, use func(*tr
 		feed := &model.Feed{Producers: []ident.Ref{plan.Ref}, Identifies: []bool{true}}
 		all := func(ident.Task) bool { return true }
 		b.hub.SetFeeds(upstream.Feeds{
-			ByOperator: map[ident.Ref]*model.Feed{operator: feed}, Local: all, Kept: all,
+			ByOperator: hashtrie.Of(map[ident.Ref]*model.Feed{operator: feed}), Local: all,
 			Tasks: func(ref ident.Ref) []ident.Task { return []ident.Task{{Ref: ref}} },
 		})
 		b.up = b.hub.Upstream(ident.Task{Ref: operator})

@@ -32,7 +32,7 @@ func PacingOf(g *model.Graph, ref ident.Ref) Pacing {
 	if len(g.OfKind(ident.KindPacer)) == 0 {
 		return Unpaced
 	}
-	feed := g.Feeds()[ref]
+	feed := g.Feeds().At(ref)
 	for above := range feed.Above {
 		switch {
 		case above.Kind != ident.KindPacer:

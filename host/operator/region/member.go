@@ -36,10 +36,10 @@ func (m *Member) Changed(urgent bool) (internal Relays, mayPass bool) {
 	defer r.mu.Unlock()
 	if r.err != nil {
 		m.committed(r.err)
-		return nil, false
+		return Relays{}, false
 	}
 	if m.Due() { // the current commit takes these changes too
-		return nil, false
+		return Relays{}, false
 	}
 	r.lastChange = osclock.Mono()
 	if len(r.next.members) == 0 {

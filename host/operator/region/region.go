@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
+	"github.com/nervix-go/nervix/host/kernel/hashtrie"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/storage/keyed"
@@ -34,7 +35,7 @@ const (
 )
 
 // Relays is a set of relays. It is immutable.
-type Relays map[ident.Name]bool
+type Relays = hashtrie.Map[ident.Name, bool]
 
 // A Region has at most one commit in progress. It is safe for concurrent use, and no method blocks.
 // Callbacks run on any goroutine, and must not block either.

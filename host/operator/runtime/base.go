@@ -28,7 +28,7 @@ type Targets struct{ Relay, Error Target }
 // Setup is what every operator is built from. Only Base.Reconfigure changes it afterwards.
 type Setup struct {
 	Plan    *model.Node
-	Targets []Targets // one per route
+	Targets []Targets // one per route; nil after Base.ReplaceRoutes
 	Clock   Clock
 	Lanes   *lanes.Executor
 	Benches Benches
@@ -66,6 +66,7 @@ type Base struct {
 	node      *Node
 	tentative *tentativeFailures // may be nil
 	received  []Traffic          // one per input
+	growths   []routeGrowth      // by route; see GrowthOf
 	filtered  atomic.Uint64
 	mu        sync.Mutex
 	rejected  map[string]uint64

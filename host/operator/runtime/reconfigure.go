@@ -5,6 +5,7 @@ package runtime
 import (
 	"slices"
 
+	"github.com/nervix-go/nervix/host/expr/construct"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 )
@@ -45,11 +46,13 @@ func (b *Base) SetGrowth(growth float64) {
 	}
 }
 
-// ReplaceRoutes takes over the routes of next. It returns the former index of each, or -1 for a new one. The
-// caller must have stopped all lanes, and must replace the Faults of all routes.
-func (b *Base) ReplaceRoutes(next Setup) (former []int) {
-	before, size := b.Plan.Routes, len(next.Plan.Routes)
-	head, tail := model.CommonRoutes(before, next.Plan.Routes)
+// ReplaceRoutes switches to other routes. targets is called for the new ones. The first kept routes stay as they
+// are. former has the former index of each of the others, or -1 for a new one.
+//
+// The caller must have stopped all lanes, and must replace the Faults of the routes that are not kept.
+func (b *Base) ReplaceRoutes(next []model.Route, targets func(model.Route) Targets) (kept int, former []int) {
+	before, size := b.Plan.Routes, len(next)
+	head, tail := model.CommonRoutes(before, next)
 	byRelay := make(map[ident.Name][]int)
 	for i := head; i < len(before)-tail; i++ {
 		name := before[i].Relay.Ref.Name
@@ -70,22 +73,53 @@ func (b *Base) ReplaceRoutes(next Setup) (former []int) {
 		return -1
 	}
 
-	former = make([]int, 0, size)
-	routes, errorRoutes := make([]*Route, 0, size), make([]*Route, 0, size)
-	for i, r := range next.Plan.Routes {
+	if size <= cap(before) { // otherwise the routes move, and Faults point into them
+		kept = head
+	}
+	routes := append(make([]*Route, 0, size), b.Routes[:kept]...)
+	errorRoutes := append(make([]*Route, 0, size), b.ErrorRoutes[:kept]...)
+	for i := kept; i < size; i++ {
+		r := next[i]
 		at := formerIndex(i, r)
 		former = append(former, at)
 		if at >= 0 {
 			routes = append(routes, b.Routes[at])
 			errorRoutes = append(errorRoutes, b.ErrorRoutes[at])
-		} else {
-			routes = append(routes, next.NewRoute(r.Relay, next.Targets[i].Relay, r.Flush))
-			errorRoutes = append(errorRoutes, next.NewRoute(r.Policy.Relay, next.Targets[i].Error, r.Flush))
+			continue
 		}
+		to := targets(r)
+		routes = append(routes, b.NewRoute(r.Relay, to.Relay, r.Flush))
+		errorRoutes = append(errorRoutes, b.NewRoute(r.Policy.Relay, to.Error, r.Flush))
 	}
+
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.Plan.Routes, b.Targets = next.Plan.Routes, next.Targets
-	b.Routes, b.ErrorRoutes = routes, errorRoutes
-	return former
+	b.Plan.Routes = slices.Replace(before, head, len(before), next[head:]...)
+	b.Routes, b.ErrorRoutes, b.Targets = routes, errorRoutes, nil
+	return kept, former
+}
+
+// routeGrowth is the result of RouteGrowth for some plans.
+type routeGrowth struct {
+	plans  [3]*construct.Plan
+	growth float64
+}
+
+// GrowthOf is Growth for a later plan of the operator. It analyzes only the routes that differ from those of
+// its previous call. The caller must have stopped all lanes.
+func (b *Base) GrowthOf(next *model.Node) float64 {
+	if missing := len(next.Routes) - len(b.growths); missing > 0 {
+		b.growths = append(b.growths, make([]routeGrowth, missing)...)
+	}
+	others := *next
+	others.Routes = nil
+	sum := Growth(&others)
+	for i := range next.Routes {
+		r := &next.Routes[i]
+		if plans := [3]*construct.Plan{r.Construct, r.Key, r.Policy.Record}; b.growths[i].plans != plans {
+			b.growths[i] = routeGrowth{plans, RouteGrowth(r.Construct, r.Key, r.Policy.Record)}
+		}
+		sum += b.growths[i].growth
+	}
+	return sum
 }

@@ -239,7 +239,7 @@ func (o *Operator) Idle() bool {
 // Reconfigure switches to a plan with the same relays and compatible state. The caller must have
 // stopped all lanes.
 func (o *Operator) Reconfigure(next *model.Node, spec Spec) {
-	growth := runtime.Growth(next)
+	growth := o.GrowthOf(next)
 	o.ReconfigureWith(next, growth+spec.inputGrowth())
 	o.setRouteGrowth(growth)
 	o.branching.Store(next.Branch)

@@ -94,7 +94,7 @@ func (u *unit) passOn(l *lanes.Lane, internal region.Relays) {
 		return inside
 	})
 	r.added = slices.DeleteFunc(r.added, func(p *parcel) bool {
-		inside := !p.tracked() && internal[p.destination.relay(u.op.Plan).Ref.Name]
+		inside := !p.tracked() && internal.Has(p.destination.relay(u.op.Plan).Ref.Name)
 		if inside {
 			u.send(l, p)
 		}

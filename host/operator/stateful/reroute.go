@@ -13,24 +13,27 @@ import (
 
 var errRouteRemoved = errors.New("a route was removed before its results were acknowledged")
 
-// Reroute switches a running operator to the routes of next, so that it need not load its state again. The caller must
-// have stopped all lanes, and must call Reconfigure before they continue. If a route is removed, the operator must
-// be paused and have no results for it.
-func (o *Operator) Reroute(next runtime.Setup) {
-	before := &model.Node{Routes: o.Plan.Routes}
-	former := o.ReplaceRoutes(next)
+// Reroute switches a running operator to other routes, so that it need not load its state again. targets is called
+// for the new ones. The caller must have stopped all lanes, and must call Reconfigure before they continue. If a
+// route is removed, the operator must be paused and have no results for it.
+func (o *Operator) Reroute(routes []model.Route, targets func(model.Route) runtime.Targets) {
+	before := new(model.Node)
+	if slices.ContainsFunc(o.units, func(u *unit) bool { return len(u.outbox.parcels) > 0 }) {
+		before.Routes = slices.Clone(o.Plan.Routes)
+	}
+	kept, former := o.ReplaceRoutes(routes, targets)
 	for _, u := range o.units {
 		exits := make([]exit, len(former))
 		for i, at := range former {
 			if at < 0 {
-				exits[i] = u.newExit(i)
+				exits[i] = u.newExit(kept + i)
 				continue
 			}
 			// Its outlets may have rows.
-			exits[i] = exit{u.exits[at].outlet, o.NewFaults(i, u.lane, u.branch)}
+			exits[i] = exit{u.exits[at].outlet, o.NewFaults(kept+i, u.lane, u.branch)}
 			exits[i].faults.Outlet = u.exits[at].faults.Outlet
 		}
-		u.exits = exits
+		u.exits = slices.Replace(u.exits, kept, len(u.exits), exits...)
 		u.redirect(u.outbox.parcels, before)
 	}
 }

@@ -178,7 +178,7 @@ func (s *Source) Windowed(relay ident.Name) bool {
 // Horizon implements origin.Upstream.
 func (v *view) Horizon(now int64) int64 {
 	var lead int64
-	if feed := v.hub.current().ByOperator[v.operator.Ref]; feed != nil {
+	if feed := v.hub.current().ByOperator.At(v.operator.Ref); feed != nil {
 		lead = int64(feed.Lead)
 	}
 	// A paced domain admits rows up to its SKEW ahead, so those are plausible.
@@ -190,12 +190,12 @@ func (v *view) Horizon(now int64) int64 {
 // Cause implements origin.Upstream.
 func (v *view) Cause(time int64, stream origin.Stream) origin.Cause {
 	s, q := v.hub.current(), CauseQuery{time, stream}
-	feed := s.ByOperator[v.operator.Ref]
+	feed := s.ByOperator.At(v.operator.Ref)
 	if feed == nil {
 		return origin.Cause{}
 	}
 	cause := origin.Cause{Sensitive: feed.SensitiveTime}
-	for _, ingestor := range s.expirySources[v.operator.Ref] {
+	for _, ingestor := range s.expirySources.At(v.operator.Ref) {
 		pending := false
 		if source := s.sources[ingestor.task]; source != nil {
 			cause.Record = source.cause(q)

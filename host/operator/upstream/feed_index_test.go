@@ -9,6 +9,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/nervix-go/nervix/host/kernel/hashtrie"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 )
@@ -16,18 +17,18 @@ import (
 // describeIndex returns a text that is equal for equal indexes.
 func describeIndex(x feedIndex) string {
 	var lines []string
-	for above, operators := range x.below {
-		for _, operator := range operators {
+	for above, operators := range x.below.All() {
+		for operator := range operators.Keys() {
 			lines = append(lines, fmt.Sprint(operator, " is below ", above))
 		}
 	}
-	for operator, sources := range x.expirySources {
+	for operator, sources := range x.expirySources.All() {
 		for _, source := range sources {
 			lines = append(lines, fmt.Sprint(operator, " waits for ", source))
 		}
 	}
 	slices.Sort(lines)
-	return fmt.Sprint(len(x.below), lines, x.producers, x.peers)
+	return fmt.Sprint(x.below.Len(), lines, maps.Collect(x.producers.All()), maps.Collect(x.peers.All()))
 }
 
 func TestChangedFeedIndexEqualsANewOne(t *testing.T) {
@@ -38,22 +39,22 @@ func TestChangedFeedIndexEqualsANewOne(t *testing.T) {
 	tasksOf := func(ref ident.Ref) []ident.Task { return []ident.Task{{Ref: ref}} }
 
 	var index feedIndex
-	feeds := map[ident.Ref]*model.Feed{}
+	var feeds model.Feeds
 	for step := range 200 {
-		next := maps.Clone(feeds)
+		next := feeds
 		for range random.IntN(3) {
-			delete(next, draw())
+			next.Delete(draw())
 		}
 		for range random.IntN(3) {
-			next[draw()] = &model.Feed{
+			next.Set(draw(), &model.Feed{
 				Above: map[ident.Ref]bool{draw(): true, draw(): true}, Producers: []ident.Ref{draw()},
 				Peers: [][]ident.Ref{{draw()}}, ExpirySources: map[ident.Ref]bool{draw(): random.IntN(2) == 0},
-			}
+			})
 		}
 		previous, described := index, describeIndex(index)
 		index = index.next(feeds, next, tasksOf)
 		feeds = next
-		if got, want := describeIndex(index), describeIndex(feedIndex{}.next(nil, feeds, tasksOf)); got != want {
+		if got, want := describeIndex(index), describeIndex(feedIndex{}.next(model.Feeds{}, feeds, tasksOf)); got != want {
 			t.Fatalf("step %d:\n got %s\nwant %s", step, got, want)
 		}
 		if describeIndex(previous) != described {
@@ -65,7 +66,7 @@ func TestChangedFeedIndexEqualsANewOne(t *testing.T) {
 func TestSharedFeedKeepsItsRemoteProducers(t *testing.T) {
 	producer := ident.Task{Ref: ident.Ref{Name: "producer"}}
 	feeds := Feeds{
-		ByOperator: map[ident.Ref]*model.Feed{{Name: "reader"}: {Producers: []ident.Ref{producer.Ref}}},
+		ByOperator: hashtrie.Of(map[ident.Ref]*model.Feed{{Name: "reader"}: {Producers: []ident.Ref{producer.Ref}}}),
 		Tasks:      func(ref ident.Ref) []ident.Task { return []ident.Task{{Ref: ref}} },
 		Local:      func(task ident.Task) bool { return task != producer },
 		SameTasks:  true,

@@ -3,6 +3,8 @@
 package upstream
 
 import (
+	"maps"
+	"slices"
 	"sync"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
@@ -28,6 +30,12 @@ func (v *view) Follow(change int) {
 	}
 }
 
+func (f *followers) all() []ident.Ref {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return slices.Collect(maps.Keys(f.partitions))
+}
+
 // notifyFollowers notifies at least the followers downstream. It visits either all followers or all
 // operators downstream, whichever are fewer. The write log has every view downstream, and a commit must
 // not cost as much as their number.
@@ -38,8 +46,8 @@ func (v *view) notifyFollowers() {
 	if len(f.partitions)*followerCost < len(listeners) {
 		listeners = nil
 		for ref := range f.partitions {
-			if feed := n.state.ByOperator[ref]; feed != nil && feed.Above[v.operator.Ref] {
-				listeners = append(listeners, n.state.listeners[ref]...)
+			if feed := n.state.ByOperator.At(ref); feed != nil && feed.Above[v.operator.Ref] {
+				listeners = append(listeners, n.state.listeners.At(ref)...)
 			}
 		}
 	}

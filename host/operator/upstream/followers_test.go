@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/nervix-go/nervix/host/kernel/hashtrie"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 )
@@ -19,7 +20,7 @@ func TestOnlyFollowersAreNotified(t *testing.T) {
 		feeds[task(i).Ref] = &model.Feed{Above: map[ident.Ref]bool{task(producer).Ref: true}}
 	}
 	var h Hub
-	h.SetFeeds(Feeds{ByOperator: feeds})
+	h.SetFeeds(Feeds{ByOperator: hashtrie.Of(feeds)})
 	changed := h.Upstream(task(producer)).Publish(new(output))
 	var notified []int
 	for i := range len(feeds) {

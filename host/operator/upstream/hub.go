@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"github.com/nervix-go/nervix/host/flow/origin"
+	"github.com/nervix-go/nervix/host/kernel/hashtrie"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 )
@@ -26,6 +27,7 @@ type Hub struct {
 	Skew uint64
 
 	followers followers
+	resolved  resolvedViews
 
 	final  atomic.Bool
 	health health
@@ -38,9 +40,9 @@ type hubState struct {
 	Feeds
 	sources   map[ident.Task]*Source
 	all       []*Source // the values of sources
-	outputs   map[ident.Task]origin.Output
+	outputs   hashtrie.Map[ident.Task, origin.Output]
 	remotes   map[ident.Task]*remote
-	listeners map[ident.Ref][]*listener
+	listeners hashtrie.Map[ident.Ref, []*listener]
 	feedIndex
 	// missed has, by the storage name of a window processor and by local ingestor, what NoteWindows has recorded.
 	missed map[ident.Name]map[ident.Task]Missed
@@ -49,7 +51,7 @@ type hubState struct {
 // Feeds describes the graph to a Hub.
 type Feeds struct {
 	// ByOperator has the feed of each stateful operator of the execution.
-	ByOperator map[ident.Ref]*model.Feed
+	ByOperator model.Feeds
 	// Tasks returns the subtasks of an operator. An operator is fed by all subtasks of its producers, so
 	// that its watermark does not depend on their parallelism.
 	Tasks func(ident.Ref) []ident.Task
@@ -59,8 +61,10 @@ type Feeds struct {
 	Windowed map[ident.Name]bool
 	// Tables is model.Graph.TimedTables.
 	Tables map[ident.Name]model.TimedTable
-	// Local reports whether the execution runs a subtask. Kept reports whether it ran it before, too.
-	Local, Kept func(ident.Task) bool
+	// Local reports whether the execution runs a subtask.
+	Local func(ident.Task) bool
+	// Stopped has the subtasks of the previous graph that have stopped, even if they are replaced.
+	Stopped []ident.Task
 	// LagOf returns the lag of a local subtask of an ingestor. It must not wait.
 	LagOf func(ident.Task) origin.Lag
 	// SameTasks declares that Tasks and Local answer as before for the operators of the previous graph
@@ -71,7 +75,6 @@ type Feeds struct {
 type listener struct {
 	operator ident.Ref
 	notify   func()
-	view     *view
 }
 
 var emptyState hubState
@@ -96,27 +99,19 @@ func (h *Hub) edit(f func(*hubState)) {
 // change is edit, and notifies every operator.
 func (h *Hub) change(f func(*hubState)) {
 	h.edit(f)
-	for _, listeners := range h.current().listeners {
-		for _, l := range listeners {
-			l.view.resolved.Store(nil) // an idle operator would retain the previous graph
-			l.notify()
-		}
+	for _, listeners := range h.current().listeners.All() {
+		notifyAll(listeners)
 	}
 }
 
-// with returns a copy of m with one more entry.
-func with[K comparable, V any](m map[K]V, key K, value V) map[K]V {
-	next := writable(m)
-	next[key] = value
-	return next
-}
-
-// SetFeeds switches to a new graph. It forgets the sources and outputs that are not kept.
+// SetFeeds switches to a new graph, and forgets the sources and outputs that have stopped. It notifies the
+// followers, and the operators whose feed has changed.
 func (h *Hub) SetFeeds(f Feeds) {
-	h.change(func(s *hubState) {
+	before := h.current().ByOperator
+	h.edit(func(s *hubState) {
 		previous := s.ByOperator
 		if !f.SameTasks || len(s.remotes) > 0 { // each graph gets new remotes
-			previous, s.feedIndex = nil, feedIndex{}
+			previous, s.feedIndex = model.Feeds{}, feedIndex{}
 		}
 		remotes := make(map[ident.Task]*remote)
 		s.feedIndex = s.feedIndex.next(previous, f.ByOperator, func(ref ident.Ref) []ident.Task {
@@ -128,11 +123,18 @@ func (h *Hub) SetFeeds(f Feeds) {
 			}
 			return tasks
 		})
-		s.Feeds, s.remotes, s.sources, s.outputs = f, remotes, maps.Clone(s.sources), maps.Clone(s.outputs)
-		maps.DeleteFunc(s.sources, func(task ident.Task, _ *Source) bool { return !f.Kept(task) })
-		maps.DeleteFunc(s.outputs, func(task ident.Task, _ origin.Output) bool { return !f.Kept(task) })
-		s.Kept = nil // it may refer to the previous graph
+		s.Feeds, s.remotes, s.sources = f, remotes, maps.Clone(s.sources)
+		for _, task := range f.Stopped {
+			delete(s.sources, task)
+			s.outputs.Delete(task)
+		}
 	})
+	h.resolved.forget()
+
+	listeners := h.current().listeners
+	for _, operator := range slices.AppendSeq(h.followers.all(), hashtrie.Changed(before, f.ByOperator)) {
+		notifyAll(listeners.At(operator))
+	}
 }
 
 // AddSource returns a new source for an ingestor.
@@ -145,7 +147,12 @@ func (h *Hub) AddSource(ingestor ident.Task, c Config) *Source {
 		h.changed(ingestor.Ref)
 	})
 	source.shared, source.hub, source.ingestor = h.Streams, h, ingestor.Name
-	h.change(func(s *hubState) { s.sources = with(s.sources, ingestor, source) })
+	h.change(func(s *hubState) {
+		sources := map[ident.Task]*Source{}
+		maps.Copy(sources, s.sources)
+		sources[ingestor] = source
+		s.sources = sources
+	})
 	return source
 }
 
@@ -153,7 +160,7 @@ func (h *Hub) AddSource(ingestor ident.Task, c Config) *Source {
 func (h *Hub) Source(ingestor ident.Task) *Source { return h.current().sources[ingestor] }
 
 // Feed returns the feed of an operator in the current graph, or nil.
-func (h *Hub) Feed(operator ident.Ref) *model.Feed { return h.current().ByOperator[operator] }
+func (h *Hub) Feed(operator ident.Ref) *model.Feed { return h.current().ByOperator.At(operator) }
 
 // changed notifies the operators downstream of one.
 func (h *Hub) changed(ref ident.Ref) {
@@ -171,7 +178,7 @@ func (h *Hub) Finish() {
 // those that an endless source feeds.
 func (h *Hub) Finished(now int64) bool {
 	s := h.current()
-	for ref, feed := range s.ByOperator {
+	for ref, feed := range s.ByOperator.All() {
 		if !feed.Stores || !feed.Finite {
 			continue
 		}
@@ -204,7 +211,7 @@ func (s *hubState) progress(task ident.Task, now int64, idle origin.Idleness) or
 			p.Phase = source.phase(now, p.Final, s.lag(task))
 		}
 		return p
-	} else if output := s.outputs[task]; output != nil {
+	} else if output := s.outputs.At(task); output != nil {
 		return output.Progress(now, idle)
 	} else if r := s.remotes[task]; r != nil {
 		idle.Memo = nil
@@ -227,7 +234,7 @@ type progressAnswer struct {
 func (s *hubState) floor(task ident.Task, stream origin.Stream) (floor uint64, ok, loaded bool) {
 	if source := s.sources[task]; source != nil {
 		return source.floor(stream)
-	} else if output := s.outputs[task]; output != nil {
+	} else if output := s.outputs.At(task); output != nil {
 		floor, ok = output.Floor(stream)
 		return floor, ok, true
 	} else if r := s.remotes[task]; r != nil {
@@ -298,12 +305,12 @@ func (v *view) combine(n *neighbors, input int, now int64, idle origin.Idleness)
 
 func (v *view) Floor(stream origin.Stream) uint64 {
 	s := v.hub.current()
-	feed := s.ByOperator[v.operator.Ref]
+	feed := s.ByOperator.At(v.operator.Ref)
 	if feed == nil {
 		return 0
 	}
 	otherwise := uint64(origin.Ended)
-	for _, task := range s.producers[v.operator.Ref] {
+	for _, task := range s.producers.At(v.operator.Ref) {
 		if floor, ok, loaded := s.floor(task, stream); ok {
 			if v.hub.Streams != nil {
 				v.hub.Streams.Raise(stream, floor)
@@ -330,7 +337,7 @@ func (v *view) Abandoned(o origin.Origin) bool {
 }
 
 func (v *view) Identifies(input int) bool {
-	feed := v.hub.current().ByOperator[v.operator.Ref]
+	feed := v.hub.current().ByOperator.At(v.operator.Ref)
 	return feed != nil && input < len(feed.Identifies) && feed.Identifies[input]
 }
 
@@ -339,30 +346,31 @@ func (v *view) LapsePending() bool {
 	if len(s.sources)+len(s.remotes) == 0 {
 		return false
 	}
-	return slices.ContainsFunc(s.producers[v.operator.Ref], func(task ident.Task) bool {
+	return slices.ContainsFunc(s.producers.At(v.operator.Ref), func(task ident.Task) bool {
 		source, r := s.sources[task], s.remotes[task]
 		return source != nil && source.lapsePending() || r != nil && r.answer().LapsePending
 	})
 }
 
 func (v *view) Notify(f func()) (stop func()) {
-	l := &listener{v.operator.Ref, f, v}
+	l := &listener{v.operator.Ref, f}
 	v.hub.edit(func(s *hubState) {
-		s.listeners = with(s.listeners, l.operator, append(slices.Clip(s.listeners[l.operator]), l))
+		s.listeners.Set(l.operator, append(slices.Clip(s.listeners.At(l.operator)), l))
 	})
 	return func() {
 		v.hub.edit(func(s *hubState) {
-			rest := slices.DeleteFunc(slices.Clone(s.listeners[l.operator]), func(other *listener) bool { return other == l })
-			s.listeners = with(s.listeners, l.operator, rest)
+			rest := slices.DeleteFunc(slices.Clone(s.listeners.At(l.operator)), func(other *listener) bool { return other == l })
 			if len(rest) == 0 {
-				delete(s.listeners, l.operator)
+				s.listeners.Delete(l.operator)
+			} else {
+				s.listeners.Set(l.operator, rest)
 			}
 		})
 	}
 }
 
 func (v *view) Publish(output origin.Output) (changed func()) {
-	v.hub.edit(func(s *hubState) { s.outputs = with(s.outputs, v.operator, output) })
+	v.hub.edit(func(s *hubState) { s.outputs.Set(v.operator, output) })
 	v.hub.changed(v.operator.Ref)
 	return v.notifyFollowers
 }

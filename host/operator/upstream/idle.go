@@ -62,7 +62,7 @@ func (v *view) PeerProgress(now int64, idle origin.Idleness) (furthest origin.Pr
 		return furthest
 	}
 	lateness := int64(n.feed.UpstreamLateness)
-	for _, tasks := range n.state.peers[v.operator.Ref] {
+	for _, tasks := range n.state.peers.At(v.operator.Ref) {
 		p := n.state.mergedProgress(tasks, now, idle)
 		p.Time = max(p.Time, math.MinInt64+lateness) - lateness
 		if p.Known && (!furthest.Known || p.Time > furthest.Time) {

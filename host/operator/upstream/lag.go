@@ -58,7 +58,7 @@ func (v *view) Lag() origin.Lag {
 	}
 	var greatest origin.Lag
 	mayWait := false
-	for _, source := range s.expirySources[v.operator.Ref] {
+	for _, source := range s.expirySources.At(v.operator.Ref) {
 		lag := s.lag(source.task)
 		if lag == origin.Behind && source.mayWait {
 			lag = origin.CaughtUp
@@ -67,7 +67,7 @@ func (v *view) Lag() origin.Lag {
 	}
 
 	// Backpressure need not reach a source: an operator in between may buffer or store the rows.
-	feed, stalled := s.ByOperator[v.operator.Ref], health.stalled.Load()
+	feed, stalled := s.ByOperator.At(v.operator.Ref), health.stalled.Load()
 	onTheWay := func(relay ident.Name) bool { return feed.ExpiryRelays[relay] }
 	if feed != nil && stalled != nil && !mayWait && slices.ContainsFunc(*stalled, onTheWay) {
 		greatest = max(greatest, origin.Behind)
@@ -103,7 +103,7 @@ func (v *view) CaughtUp() bool {
 // sourcesFinished reports whether all sources are local and have ended. Their lag shows that only later.
 func (v *view) sourcesFinished() bool {
 	s := v.hub.current()
-	for _, ingestor := range s.expirySources[v.operator.Ref] {
+	for _, ingestor := range s.expirySources.At(v.operator.Ref) {
 		source := s.sources[ingestor.task]
 		if source == nil || !source.ended() {
 			return false

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/flow/origin"
+	"github.com/nervix-go/nervix/host/kernel/hashtrie"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 )
@@ -23,10 +24,10 @@ func newLagFixture(local origin.Lag, remote Answer, mayWait bool) (*lagFixture, 
 	here, there, operator := ident.Ref{Name: "here"}, ident.Ref{Name: "there"}, ident.Ref{Name: "operator"}
 	f.hub.Now = func() int64 { return int64(f.now) }
 	f.hub.SetFeeds(Feeds{
-		ByOperator: map[ident.Ref]*model.Feed{operator: {
+		ByOperator: hashtrie.Of(map[ident.Ref]*model.Feed{operator: {
 			ExpirySources: map[ident.Ref]bool{here: mayWait, there: false},
 			ExpiryRelays:  map[ident.Name]bool{"input": true},
-		}},
+		}}),
 		Tasks: func(ref ident.Ref) []ident.Task { return []ident.Task{{Ref: ref}} },
 		Local: func(task ident.Task) bool { return task.Ref != there },
 		LagOf: func(ident.Task) origin.Lag { return f.local },

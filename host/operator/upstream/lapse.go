@@ -75,8 +75,8 @@ func (r *Reader) noteChanged(changed bool) int {
 // or "". allReported is false while the lapses of some ingestor are unknown.
 func (h *Hub) ChangedSource(operator ident.Ref) (ingestor ident.Name, allReported bool) {
 	s := h.current()
-	allReported = s.ByOperator[operator] != nil
-	for _, above := range s.expirySources[operator] {
+	allReported = s.ByOperator.At(operator) != nil
+	for _, above := range s.expirySources.At(operator) {
 		answer, _ := h.Remote(above.task)
 		if source := s.sources[above.task]; source != nil {
 			_, _, answer.Loaded = source.floor(0)

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/nervix-go/nervix/host/flow/origin"
+	"github.com/nervix-go/nervix/host/kernel/hashtrie"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 )
@@ -44,7 +45,7 @@ func TestProgressFollowsEachEdgeOnce(t *testing.T) {
 	}
 	var hub Hub
 	hub.SetFeeds(Feeds{
-		ByOperator: feeds, Local: func(ident.Task) bool { return true },
+		ByOperator: hashtrie.Of(feeds), Local: func(ident.Task) bool { return true },
 		Tasks: tasks,
 	})
 	var last origin.Upstream

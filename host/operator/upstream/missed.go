@@ -47,7 +47,7 @@ func (h *Hub) NoteWindows(graph *model.Graph, read func(ident.Task) Missed) {
 			continue
 		}
 		missed[name] = make(map[ident.Task]Missed)
-		for above := range feeds[window.Ref].Above {
+		for above := range feeds.At(window.Ref).Above {
 			if !s.Ingestors[above] {
 				continue
 			}
@@ -71,7 +71,7 @@ func (h *Hub) Missed(window ident.Ref, storageName ident.Name) (all Missed, comp
 	for _, m := range local {
 		add(m)
 	}
-	for _, source := range s.expirySources[window] {
+	for _, source := range s.expirySources.At(window) {
 		if r := s.remotes[source.task]; r != nil {
 			m, answered := r.answer().Missed[storageName]
 			if answered {

@@ -30,17 +30,41 @@ func (v *view) neighbors() *neighbors {
 	}
 	ref := v.operator.Ref
 	n := &neighbors{
-		state: s, feed: s.ByOperator[ref], producers: s.producers[ref],
+		state: s, feed: s.ByOperator.At(ref), producers: s.producers.At(ref),
 		downstream: sync.OnceValue(func() []*listener { return s.listenersBelow(ref) }),
 	}
 	n.outputs = make([]origin.Output, len(n.producers))
 	for i, task := range n.producers {
 		if s.sources[task] == nil {
-			n.outputs[i] = s.outputs[task]
+			n.outputs[i] = s.outputs.At(task)
 		}
 	}
-	v.resolved.Store(n)
+	if v.resolved.Swap(n) == nil {
+		v.hub.resolved.add(v)
+	}
 	return n
+}
+
+// resolvedViews has the views that have cached their neighbors. An idle operator would retain the graph of
+// that time, so the next graph clears those caches.
+type resolvedViews struct {
+	mu    sync.Mutex
+	views []*view
+}
+
+func (r *resolvedViews) add(v *view) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.views = append(r.views, v)
+}
+
+func (r *resolvedViews) forget() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, v := range r.views {
+		v.resolved.Store(nil)
+	}
+	r.views = nil
 }
 
 // progress returns the progress of the producer at an index.
@@ -52,8 +76,8 @@ func (n *neighbors) progress(producer int, now int64, idle origin.Idleness) orig
 }
 
 func (s *hubState) listenersBelow(ref ident.Ref) (below []*listener) {
-	for _, operator := range s.below[ref] {
-		below = append(below, s.listeners[operator]...)
+	for operator := range s.below.At(ref).Keys() {
+		below = append(below, s.listeners.At(operator)...)
 	}
 	return below
 }

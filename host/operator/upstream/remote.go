@@ -142,7 +142,7 @@ func (h *Hub) Answer(q Question, now int64) (a Answer) {
 	}
 	a.Missed = s.missedOf(q.Task)
 	source := s.sources[q.Task]
-	if source == nil && s.outputs[q.Task] == nil {
+	if source == nil && s.outputs.At(q.Task) == nil {
 		return a
 	}
 	if source != nil {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/nervix-go/nervix/host/flow/origin"
+	"github.com/nervix-go/nervix/host/kernel/hashtrie"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/operator/connector"
@@ -19,9 +20,9 @@ func TestPartitionMovesBetweenSubtasks(t *testing.T) {
 		var hubs [3]Hub
 		for shard := range hubs {
 			local := func(task ident.Task) bool { return shards[task.Subtask.Index] == shard }
-			feeds := Feeds{Tasks: func(ident.Ref) []ident.Task { return tasks }, Local: local, Kept: local}
+			feeds := Feeds{Tasks: func(ident.Ref) []ident.Task { return tasks }, Local: local}
 			if shard == 0 {
-				feeds.ByOperator = map[ident.Ref]*model.Feed{window: {Producers: []ident.Ref{in}}}
+				feeds.ByOperator = hashtrie.Of(map[ident.Ref]*model.Feed{window: {Producers: []ident.Ref{in}}})
 			}
 			hubs[shard].SetFeeds(feeds)
 		}

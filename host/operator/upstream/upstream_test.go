@@ -16,6 +16,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
 	"github.com/nervix-go/nervix/host/flow/origin"
+	"github.com/nervix-go/nervix/host/kernel/hashtrie"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/operator/connector"
@@ -324,10 +325,10 @@ func TestHubCombinesProducers(t *testing.T) {
 	a, b, reader := ident.Ref{Name: "a"}, ident.Ref{Name: "b"}, ident.Ref{Name: "reader"}
 	all := func(ident.Task) bool { return true }
 	only := func(ref ident.Ref) []ident.Task { return []ident.Task{{Ref: ref}} }
-	h.SetFeeds(Feeds{Tasks: only, Local: all, Kept: all, ByOperator: map[ident.Ref]*model.Feed{
+	h.SetFeeds(Feeds{Tasks: only, Local: all, ByOperator: hashtrie.Of(map[ident.Ref]*model.Feed{
 		a:      {Stores: true, Finite: true},
 		reader: {Producers: []ident.Ref{a, b}, Above: map[ident.Ref]bool{a: true, b: true}},
-	}})
+	})})
 	up, notified := h.Upstream(ident.Task{Ref: reader}), 0
 	up.Follow(1)
 	stop := up.Notify(func() { notified++ })

@@ -27,7 +27,12 @@ func (s *Store) Excerpt(scope Scope, of Selection) (all []Record) {
 	if of.All {
 		of.Positions = s.positionKeysLocked(scope)
 	}
-	for _, k := range of.Positions {
+	return append(all, s.positionRecordsLocked(scope, of.Positions)...)
+}
+
+// positionRecordsLocked returns the part of an excerpt for some positions.
+func (s *Store) positionRecordsLocked(scope Scope, keys []PositionKey) (all []Record) {
+	for _, k := range keys {
 		id := k.id()
 		known := s.mu.positions[id]
 		if known == nil || !scope.containsPositions(id) || known.epoch != k.Epoch {

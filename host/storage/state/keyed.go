@@ -4,9 +4,11 @@ package state
 
 import (
 	"context"
+	"math"
 	"slices"
 	"sync"
 
+	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/storage/keyed"
 )
 
@@ -74,6 +76,21 @@ func (s *Store) KeyedMemory() int64 {
 	return d.memory.Load() + d.filterBytes.Load() + d.mergerBytes.Load()
 }
 
+// KeyedSubtasks returns one more than the greatest subtask that is among KeyedIDs with the Ref and Generation of
+// id, or 0 if there is none.
+func (s *Store) KeyedSubtasks(id keyed.ID) int {
+	d := s.keyed
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for subtask := math.MaxUint8; subtask >= 0; subtask-- {
+		id.Subtask = uint8(subtask)
+		if st := d.mu.streams[id]; st != nil && st.durable.Revision > 0 && !st.gone {
+			return subtask + 1
+		}
+	}
+	return 0
+}
+
 // KeyedIDs returns the IDs that have stored state, in no particular order.
 func (s *Store) KeyedIDs() (ids []keyed.ID) {
 	d := s.keyed
@@ -92,11 +109,19 @@ func (s *Store) KeyedIDs() (ids []keyed.ID) {
 // done on any goroutine. superseded is called before SweepKeyed returns. Open logs of those IDs fail from
 // the deletion on. The space is returned to the file system in the background.
 func (s *Store) SweepKeyed(superseded func(keyed.ID) bool, done func(error)) {
+	s.SweepKeyedOf(func(ident.Ref) bool { return true }, superseded, done)
+}
+
+// SweepKeyedOf is SweepKeyed for the operators that within selects. That must be cheap, and must not call the
+// store.
+func (s *Store) SweepKeyedOf(within func(ident.Ref) bool, superseded func(keyed.ID) bool, done func(error)) {
 	d := s.keyed
 	d.mu.Lock()
-	ids := make([]keyed.ID, 0, len(d.mu.streams))
+	var ids []keyed.ID
 	for id := range d.mu.streams {
-		ids = append(ids, id)
+		if within(id.Ref) {
+			ids = append(ids, id)
+		}
 	}
 	d.mu.Unlock()
 	if ids = slices.DeleteFunc(ids, func(id keyed.ID) bool { return !superseded(id) }); len(ids) == 0 {

@@ -348,7 +348,10 @@ type StoredPosition struct {
 
 // Positions returns the accepted positions of all ingestors of a domain at one instant, in key order.
 func (s *Store) Positions(domain ident.Domain) (all []StoredPosition) {
-	records := s.Excerpt(Scope{ShardID: ident.ShardID{Domain: domain}}, Selection{All: true})
+	scope := Scope{ShardID: ident.ShardID{Domain: domain}}
+	s.mu.Lock()
+	records := s.positionRecordsLocked(scope, s.positionKeysLocked(scope))
+	s.mu.Unlock()
 	slices.SortFunc(records, func(a, b Record) int { return bytes.Compare(a.Key, b.Key) })
 	for _, r := range records {
 		if key, ok := parsePositionKey(r.Key); ok && r.Value != nil {

@@ -62,7 +62,7 @@ func (m *member) addPartial(s *epoch.Summary, relays []ident.Name) {
 		}
 	}
 	for name := range partial {
-		op, cause := g.Operators[name], m.delay("")
+		op, cause := g.Operators.At(name), m.delay("")
 		cause.KeepsEpoch = !changing[name] && len(op.Gates) == 0 && !op.Ungated
 		s.Loading[name] = s.Loading[name].Or(cause)
 	}
@@ -75,7 +75,7 @@ func (g *localGroup) addDownstream(set map[ident.Name]bool, names []ident.Name) 
 			continue
 		}
 		set[name] = true
-		for _, next := range g.Operators[name].Next {
+		for _, next := range g.Operators.At(name).Next {
 			g.addDownstream(set, next)
 		}
 	}
@@ -89,10 +89,10 @@ func (g *localGroup) leadToReadable(names []ident.Name, visited map[ident.Name]b
 			continue
 		}
 		visited[name] = true
-		if g.Operators[name].Table != "" && readable(g.update.State.View(name)) {
+		if g.Operators.At(name).Table != "" && readable(g.update.State.View(name)) {
 			return true
 		}
-		for _, next := range g.Operators[name].Next {
+		for _, next := range g.Operators.At(name).Next {
 			if g.leadToReadable(next, visited) {
 				return true
 			}

@@ -37,7 +37,7 @@ func (s *Service) hurry(operator, table ident.Name, n epoch.Number) (stored <-ch
 		return nil, epoch.Delay{}, ErrStopped
 	}
 	for _, g := range s.groups {
-		op, ok := g.group.Operators[operator]
+		op, ok := g.group.Operators.Get(operator)
 		if !ok {
 			continue
 		}

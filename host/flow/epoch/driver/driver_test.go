@@ -67,9 +67,9 @@ func inWorld(t *testing.T, records map[string]epoch.Record, use func(*world)) {
 }
 
 func groupOf(id epoch.GroupID, tables ...ident.Name) *epoch.Group {
-	g := &epoch.Group{ID: id, Operators: make(map[ident.Name]epoch.Operator)}
+	g := &epoch.Group{ID: id}
 	for _, name := range tables {
-		g.Operators[name] = epoch.Operator{Role: epoch.Role{Level: 1}, Table: string(name), Shards: []ident.Shard{1}}
+		g.Operators.Set(name, epoch.Operator{Role: epoch.Role{Level: 1}, Table: string(name), Shards: []ident.Shard{1}})
 	}
 	return g
 }
@@ -127,7 +127,7 @@ func TestSuccessorKeepsTheCommonRecordUnlessItsGroupSplits(t *testing.T) {
 	inWorld(t, map[string]epoch.Record{}, func(w *world) {
 		stored := func(table string) (r epoch.Record, follows string) {
 			w.service.locked(func() {
-				r, follows = epoch.Resolve(w.service.records, table), w.service.records[table].Follows
+				r, follows = epoch.Resolve(w.service.records.byName, table), w.service.records.byName[table].Follows
 			})
 			return r, follows
 		}
@@ -253,4 +253,43 @@ func TestLoadedRecordsAreStoredBeforeUse(t *testing.T) {
 	if changed == nil {
 		t.Errorf("a reader gets %v, which a failover could take back", snapshot)
 	}
+}
+
+// The port of a is never passed again, so it stays in its group without a visit.
+func TestGroupGainsAndLosesAMemberInPlace(t *testing.T) {
+	inWorld(t, map[string]epoch.Record{}, func(w *world) {
+		a, b := w.tables["a"], w.tables["b"]
+		group := writers(1, "a")
+		w.configure(group)
+		a.member.Report(epoch.OperatorReport{Report: epoch.Report{Round: a.State().Round}, Idle: true})
+		a.busy.Store(true) // it holds up the epoch if it is woken
+
+		change := func(edit func(next *epoch.Group)) {
+			group = new(*group)
+			group.ID++
+			edit(group)
+			published := a.State().View("a").Published
+			w.shard.Configure([]*epoch.Group{group}, []*Port{b.Port})
+			if state := a.State(); state.Phase != epoch.Unknown || state.View("a").Published != published {
+				t.Fatalf("before the coordinator starts, a has the state %+v", state)
+			}
+			w.service.Configure([]*epoch.Group{group})
+			time.Sleep(time.Second)
+		}
+		hasRecord := func(table string) (ok bool) {
+			w.service.locked(func() { _, ok = w.service.records.byName[table] })
+			return ok
+		}
+
+		change(func(next *epoch.Group) { next.Operators.Set("b", groupOf(0, "b").Operators.At("b")) })
+		w.wantPin(1, epoch.Snapshot{"a": 2, "b": 2})
+
+		change(func(next *epoch.Group) { next.Operators.Delete("b") })
+		if published := a.State().View("a").Published; published != 3 || b.State() != nil {
+			t.Errorf("a is at epoch %d, want 3; b has the state %+v, want none", published, b.State())
+		}
+		if !hasRecord("a") || hasRecord("b") {
+			t.Error("the service must have a record of a, and none of b")
+		}
+	})
 }

@@ -25,7 +25,7 @@ func (s *Service) lateReadsLocked(snapshot epoch.Snapshot) (late map[ident.Name]
 		if number != 0 {
 			continue
 		}
-		g := s.byTable[table]
+		g := s.groupOfLocked(table)
 		if count, ok := g.CommitCount(table); ok {
 			put(&late, table, lateRead{group: g, commits: count.Committed})
 		}
@@ -66,7 +66,7 @@ func (s *Service) AwaitLate(ctx context.Context, id PinID, table ident.Name) (ep
 		s.locked(func() {
 			p := s.pins[id]
 			number = p.snapshot[table]
-			if read, ok := p.late[table]; ok && read.group == s.byTable[table] && !s.stopped {
+			if read, ok := p.late[table]; ok && read.group == s.groupOfLocked(table) && !s.stopped {
 				changed = s.changed.Chan()
 			}
 		})

@@ -236,7 +236,7 @@ func (g *localGroup) passedEpochs() (passed map[ident.Name]epoch.Number) {
 		}
 	}
 	for name, view := range state.Views {
-		if _, known := passed[name]; !known && g.tables[name] { // all its members are idle
+		if _, known := passed[name]; !known && g.tables[name] > 0 { // all its members are idle
 			put(&passed, name, view.Pass)
 		}
 	}

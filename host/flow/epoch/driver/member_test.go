@@ -6,13 +6,14 @@ import (
 	"testing"
 
 	"github.com/nervix-go/nervix/host/flow/epoch"
+	"github.com/nervix-go/nervix/host/kernel/hashtrie"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 )
 
 func TestSummaryCoversAllMembers(t *testing.T) {
 	group := groupOf(1, "table")
-	group.Operators["source"] = epoch.Operator{}
+	group.Operators.Set("source", epoch.Operator{})
 	shard := NewShard(func() int64 { return 0 })
 	source, table := shard.NewPort("source"), shard.NewPort("table")
 	wakes := 0
@@ -81,11 +82,11 @@ func TestSlowestSubtaskEndsAPass(t *testing.T) {
 
 func TestUnalignedGateHoldsOnlyMixedViews(t *testing.T) {
 	home := []ident.Shard{0}
-	group := &epoch.Group{ID: 1, Operators: map[ident.Name]epoch.Operator{
+	group := &epoch.Group{ID: 1, Operators: hashtrie.Of(map[ident.Name]epoch.Operator{
 		"source": {Title: "TABLE t", Shards: home, Mixed: []ident.Name{"mixed"}},
 		"plain":  {Role: epoch.Role{Level: 1}, Shards: home, Table: "p"},
 		"mixed":  {Role: epoch.Role{Level: 1}, Shards: home, Table: "m"},
-	}}
+	})}
 	shard := NewShard(func() int64 { return 0 })
 	port := shard.NewPort("source")
 	gate := port.JoinGate(func() {})

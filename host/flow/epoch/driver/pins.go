@@ -67,7 +67,7 @@ func (s *Service) PinNow(id PinID, tables []ident.Name, stale bool) (_ epoch.Sna
 	var sending bool
 	s.locked(func() {
 		sending = slices.ContainsFunc(tables, func(table ident.Name) bool {
-			g := s.byTable[table]
+			g := s.groupOfLocked(table)
 			return g != nil && g.group.HasSenders && g.Update(osclock.Mono()).Active
 		})
 	})
@@ -90,7 +90,7 @@ func (s *Service) awaitSentRows(ctx context.Context, table ident.Name) {
 	for {
 		var changed <-chan struct{}
 		s.locked(func() {
-			g := s.byTable[table]
+			g := s.groupOfLocked(table)
 			if s.stopped || g == nil || !g.group.HasSenders {
 				return
 			}
@@ -128,7 +128,7 @@ func (s *Service) tryPin(
 	}
 	snapshot := epoch.Snapshot{}
 	for _, table := range tables {
-		g := s.byTable[table]
+		g := s.groupOfLocked(table)
 		if g == nil && s.wanted != nil {
 			return nil, s.changed.Chan(), nil
 		}
@@ -161,7 +161,7 @@ func (s *Service) LoadFaults(snapshot epoch.Snapshot, tables []ident.Name) (faul
 			continue
 		}
 		s.locked(func() {
-			if g := s.byTable[table]; g != nil {
+			if g := s.groupOfLocked(table); g != nil {
 				reason := delayOf(g.Update(osclock.Mono()), table).Reason
 				put(&faults, table, cmp.Or(reason, "a fault has delayed it"))
 			}
@@ -176,7 +176,7 @@ func (s *Service) LoadingCause(tables []ident.Name) epoch.Delay {
 	defer s.mu.Unlock()
 	var cause epoch.Delay
 	for _, table := range tables {
-		g := s.byTable[table]
+		g := s.groupOfLocked(table)
 		if g == nil {
 			continue
 		}
@@ -192,7 +192,7 @@ func (s *Service) LoadingCause(tables []ident.Name) epoch.Delay {
 // Hurry notes that a client waits for the open epoch of a table.
 func (s *Service) Hurry(table ident.Name) {
 	s.locked(func() {
-		if g := s.byTable[table]; g != nil {
+		if g := s.groupOfLocked(table); g != nil {
 			g.Hurry()
 			s.stepLocked(g)
 		}
@@ -214,7 +214,7 @@ func (s *Service) updatePinsLocked(g *coordinated) {
 			continue
 		}
 		for table, number := range p.snapshot {
-			if s.byTable[table] == g {
+			if s.groupOfLocked(table) == g {
 				put(&pinned, table, append(pinned[table], number))
 			}
 		}

@@ -4,7 +4,6 @@ package driver
 
 import (
 	"context"
-	"maps"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -31,10 +30,12 @@ type Service struct {
 
 	mu sync.Mutex
 	// wanted has the groups of the last Configure until their coordinators run, and is nil otherwise.
-	wanted  map[epoch.GroupID]*epoch.Group
-	groups  map[epoch.GroupID]*coordinated
+	wanted map[epoch.GroupID]*epoch.Group
+	groups map[epoch.GroupID]*coordinated
+	// writers is the running group with the write log, or nil. byTable has the tables of the other groups.
+	writers *coordinated
 	byTable map[ident.Name]*coordinated
-	records map[string]epoch.Record
+	records *recordTable
 	// previousWriters is the retired coordinator of the group with the write log, until its successor starts.
 	previousWriters *coordinated
 	// inRegion is from the last Configure.
@@ -58,10 +59,10 @@ type coordinated struct {
 	stored osclock.Signal
 }
 
-// NewService returns a service that takes ownership of the stored records. The caller must call Run.
+// NewService returns a service that continues from the stored records. The caller must call Run.
 func NewService(records map[string]epoch.Record, store Store) *Service {
 	s := &Service{
-		store: store, records: records, wake: make(chan struct{}, 1),
+		store: store, records: newRecordTable(records), wake: make(chan struct{}, 1),
 		groups: make(map[epoch.GroupID]*coordinated), byTable: make(map[ident.Name]*coordinated),
 		sessions: make(map[ident.Shard]*Session), pins: make(map[PinID]pin),
 	}
@@ -116,6 +117,14 @@ func (s *Service) locked(f func()) {
 	f()
 }
 
+// groupOfLocked returns the running group of a result table, or nil.
+func (s *Service) groupOfLocked(table ident.Name) *coordinated {
+	if s.writers != nil && s.writers.group.Operators.At(table).Table != "" {
+		return s.writers
+	}
+	return s.byTable[table]
+}
+
 func (s *Service) notifyLocked() { s.changed.Notify() }
 
 // Configure replaces the groups. Those with a new ID start once the last writes of their predecessors are
@@ -144,12 +153,14 @@ func (s *Service) retireLocked(g *coordinated) {
 	if g.writing {
 		s.uncertain++
 	}
-	if g.group.WriteLog != "" {
-		s.previousWriters = g
-	}
 	delete(s.groups, g.group.ID)
-	for name := range g.group.Operators {
-		delete(s.byTable, name)
+	if g == s.writers {
+		s.writers, s.previousWriters = nil, g
+	} else {
+		s.records.replaceGroup(g.group, &epoch.Group{})
+		for name := range g.group.Operators.Keys() {
+			delete(s.byTable, name)
+		}
 	}
 	for _, session := range s.sessions {
 		delete(session.unsent, g)
@@ -166,64 +177,81 @@ func (s *Service) startLocked() {
 	if s.uncertain > 0 || s.wanted == nil || s.stopped {
 		return
 	}
-	dropped := maps.Clone(s.records)
+	commons := make(map[string]bool, len(s.wanted))
 	for id, group := range s.wanted {
-		running := s.groups[id] != nil
-		if !running {
-			s.groups[id] = &coordinated{Coordinator: s.newCoordinatorLocked(group), group: group}
+		if s.groups[id] == nil {
+			s.startGroupLocked(group)
 		}
-		g := s.groups[id]
-		delete(dropped, g.CommonRecord())
-		for name, op := range group.Operators {
-			if op.Table != "" {
-				s.byTable[name] = g
-				delete(dropped, op.Table)
-				delete(dropped, s.records[op.Table].Follows)
-			}
-		}
-		if running {
-			continue
-		}
-		s.updatePinsLocked(g)
-		for shard, session := range s.sessions {
-			if summary, ok := session.summaries[id]; ok {
-				g.Receive(shard, summary)
-			}
-		}
-		s.stepLocked(g)
+		commons[s.groups[id].CommonRecord()] = true
+	}
+	if s.previousWriters != nil { // it has no successor
+		s.records.replaceGroup(s.previousWriters.group, &epoch.Group{})
 	}
 	s.wanted, s.previousWriters = nil, nil
 	s.notifyLocked()
 
-	for table := range dropped {
-		dropped[table] = epoch.Record{}
-		delete(s.records, table)
-	}
-	if len(dropped) > 0 {
+	if dropped := s.records.collect(commons); len(dropped) > 0 {
 		s.store(dropped, func() {})
 	}
 }
 
-// newCoordinatorLocked returns the coordinator for one of the wanted groups.
-func (s *Service) newCoordinatorLocked(group *epoch.Group) *epoch.Coordinator {
-	previous := s.previousWriters
-	succeeds := group.WriteLog != "" && previous != nil
-	keepsCommon := succeeds && !s.followedOutsideLocked(previous.CommonRecord(), group)
-	records := make(map[ident.Name]epoch.Record, len(group.Operators))
-	for name, op := range group.Operators {
-		if op.Table == "" {
+// startGroupLocked starts the coordinator for one of the wanted groups.
+func (s *Service) startGroupLocked(group *epoch.Group) {
+	g := &coordinated{group: group}
+	if previous := s.previousWriters; group.WriteLog != "" && previous != nil {
+		g.Coordinator = previous.Successor(group, s.successorRecordsLocked(previous, group))
+		s.records.replaceGroup(previous.group, group)
+		s.previousWriters = nil
+	} else {
+		records := s.recordsLocked(group, slices.Collect(group.Operators.Keys()), "")
+		g.Coordinator = epoch.NewCoordinator(group, records, rand.Uint64()>>1)
+		s.records.replaceGroup(&epoch.Group{}, group)
+	}
+
+	s.groups[group.ID] = g
+	if group.WriteLog != "" {
+		s.writers = g
+	} else {
+		for name, op := range group.Operators.All() {
+			if op.Table != "" {
+				s.byTable[name] = g
+			}
+		}
+	}
+	s.updatePinsLocked(g)
+	for shard, session := range s.sessions {
+		if summary, ok := session.summaries[group.ID]; ok {
+			g.Receive(shard, summary)
+		}
+	}
+	s.stepLocked(g)
+}
+
+// successorRecordsLocked returns the records for epoch.Coordinator.Successor.
+func (s *Service) successorRecordsLocked(previous *coordinated, group *epoch.Group) map[ident.Name]epoch.Record {
+	common := previous.CommonRecord()
+	if s.followedOutsideLocked(common, group) {
+		return s.recordsLocked(group, slices.Collect(group.Operators.Keys()), "")
+	}
+	return s.recordsLocked(group, previous.UnsharedRecords(group), common)
+}
+
+// recordsLocked returns the records of the tables among some operators. Those that follow another record get
+// its values, unless it is keptCommon.
+func (s *Service) recordsLocked(group *epoch.Group, names []ident.Name, keptCommon string) map[ident.Name]epoch.Record {
+	records := make(map[ident.Name]epoch.Record, len(names))
+	for _, name := range names {
+		table := group.Operators.At(name).Table
+		if table == "" {
 			continue
 		}
-		r := s.records[op.Table]
-		if !keepsCommon || r.Follows != previous.CommonRecord() {
-			r = epoch.Resolve(s.records, op.Table)
+		r := s.records.byName[table]
+		if r.Follows != keptCommon {
+			r = epoch.Resolve(s.records.byName, table)
 		}
 		records[name] = r
 	}
-	if succeeds {
-		return previous.Successor(group, records)
-	}
-	return epoch.NewCoordinator(group, records, rand.Uint64()>>1)
+	return records
 }
 
 // followedOutsideLocked reports whether a table of another wanted group follows a common record.
@@ -232,8 +260,8 @@ func (s *Service) followedOutsideLocked(common string, group *epoch.Group) bool 
 		if other == group {
 			continue
 		}
-		for _, op := range other.Operators {
-			if op.Table != "" && s.records[op.Table].Follows == common {
+		for _, op := range other.Operators.All() {
+			if op.Table != "" && s.records.byName[op.Table].Follows == common {
 				return true
 			}
 		}
@@ -284,7 +312,7 @@ func (s *Service) storeLocked(g *coordinated, records map[string]epoch.Record) {
 }
 
 func (s *Service) storedLocked(g *coordinated, records map[string]epoch.Record) {
-	maps.Copy(s.records, records)
+	s.records.put(records)
 	g.writing = false
 	if g.retired {
 		g.Stored(osclock.Mono()) // for its successor

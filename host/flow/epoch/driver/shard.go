@@ -9,9 +9,7 @@
 package driver
 
 import (
-	"cmp"
 	"maps"
-	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -45,7 +43,8 @@ type Shard struct {
 	disconnected bool
 }
 
-// localGroup is the part of a group in one shard.
+// localGroup is the part of a group in one shard. Configure begins a new incarnation of it whenever its ports or
+// its epoch.Group change, and the ports that the change does not concern stay in it without a visit.
 type localGroup struct {
 	*epoch.Group
 	shard       *Shard
@@ -64,16 +63,14 @@ type localGroup struct {
 	// active has at least the members that are not idle, have split a pass or need each commit.
 	// No round visits the others.
 	active []*member
-	// tables has the names of the ports of result tables.
-	tables map[ident.Name]bool
-	// writable caches Group.WritableTables.
-	writable map[ident.Name]bool
+	// tables counts the ports of each result table. It has no zeros.
+	tables map[ident.Name]int
 	// laggedBefore has the inputs of lookups that were lagging in their previous group.
 	laggedBefore map[ident.Name]bool
 	// newest is epoch.Summary.Newest.
 	newest epoch.Number
-	// state is that of update once the coordinator has sent one. It may be read without the lock.
-	state atomic.Pointer[epoch.State]
+	// shared is nil until the first update. It may be read without the lock.
+	shared atomic.Pointer[sharedState]
 
 	sent epoch.Summary
 	// stale is set if a report has changed in a way that can wait for Tick. ticks counts those in the round.
@@ -83,7 +80,17 @@ type localGroup struct {
 
 // NewShard returns a shard without groups. now reads the domain time, and must not block.
 func NewShard(now func() int64) *Shard {
-	return &Shard{now: now, wake: make(chan struct{}, 1), unsent: make(map[epoch.GroupID]bool)}
+	return &Shard{
+		now: now, wake: make(chan struct{}, 1), unsent: make(map[epoch.GroupID]bool),
+		groups: make(map[epoch.GroupID]*localGroup), byOperator: make(map[ident.Name]*localGroup),
+	}
+}
+
+// HasGroups reports whether the shard has a member of some group, or observes one.
+func (s *Shard) HasGroups() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.groups) > 0
 }
 
 // Port implements epoch.Port.
@@ -95,18 +102,26 @@ type Port struct {
 	// operator is never nil. It is zero outside a group.
 	operator atomic.Pointer[epoch.Operator]
 
-	// unchanged is set by MarkUnchanged, until the next Configure.
-	unchanged atomic.Bool
+	// unchanged and outside are set by MarkUnchanged and MarkOutside, until the next Configure.
+	unchanged, outside atomic.Bool
 
 	group   *localGroup // nil outside a group
+	index   int         // in group.ports
 	members []*member
 }
 
 // groupView is what a port reads of its group without the lock.
 type groupView struct {
 	group *localGroup
-	// initial is the state until the first update.
-	initial *epoch.State
+	// incarnation is the one that the port has joined. initial is its state until the group's next update.
+	incarnation uint64
+	initial     *epoch.State
+}
+
+// sharedState is the state for the ports that have joined a group no later than an incarnation.
+type sharedState struct {
+	state       *epoch.State
+	incarnation uint64
 }
 
 // NewPort returns the port for a subtask of an operator. It is in no group until Configure.
@@ -122,12 +137,19 @@ func (p *Port) State() *epoch.State {
 	if v == nil {
 		return nil
 	}
-	return cmp.Or(v.group.state.Load(), v.initial).ForGate(p.name)
+	if shared := v.group.shared.Load(); shared != nil && v.incarnation <= shared.incarnation {
+		return shared.state.ForGate(p.name)
+	}
+	return v.initial.ForGate(p.name)
 }
 
 // MarkUnchanged declares that the change before the next Configure has touched neither the operator nor anything
 // downstream, so that it has the same epoch.Operator. Its idle members then stay idle, even if their group is replaced.
 func (p *Port) MarkUnchanged() { p.unchanged.Store(true) }
+
+// MarkOutside declares that the port belongs to no group after the next Configure, which must get it. A group may
+// still have an operator of that name, such as its replacement.
+func (p *Port) MarkOutside() { p.outside.Store(true) }
 
 // Role implements epoch.Port.
 func (p *Port) Role() epoch.Role { return p.operator.Load().Role }
@@ -166,105 +188,6 @@ func (p *Port) Time(now int64) int64 {
 	default:
 		return max(now, g.time)
 	}
-}
-
-// Configure sets the groups and their local ports. A group continues undisturbed if it has the same ID
-// and ports as before. The members of the others wait for their coordinator. observed lists the
-// groups whose Observers include the shard.
-func (s *Shard) Configure(groups []*epoch.Group, ports []*Port, observed ...*epoch.Group) {
-	groupOf := make(map[ident.Name]*epoch.Group, len(ports))
-	for _, g := range groups {
-		for name := range g.Operators {
-			groupOf[name] = g
-		}
-	}
-	portsOf := make(map[*epoch.Group][]*Port)
-	for _, g := range observed {
-		portsOf[g] = nil
-	}
-	for _, p := range ports {
-		portsOf[groupOf[p.name]] = append(portsOf[groupOf[p.name]], p)
-	}
-
-	var woken []*member
-	defer func() { wakeAll(woken) }()
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	previous, previousOf := s.groups, s.byOperator
-	s.groups, s.byOperator = make(map[epoch.GroupID]*localGroup), make(map[ident.Name]*localGroup, len(groupOf))
-	for group, ports := range portsOf {
-		g := previous[group.ID]
-		if g == nil || !slices.Equal(g.ports, ports) {
-			g = s.newGroupLocked(group, ports)
-			woken = append(woken, g.active...)
-			for name := range group.LookupInputs {
-				put(&g.laggedBefore, name, previousOf[name].lagging(name))
-			}
-		}
-		s.groups[g.ID] = g
-		for name := range g.Operators {
-			s.byOperator[name] = g
-		}
-		for _, p := range ports {
-			p.unchanged.Store(false)
-		}
-	}
-	for id, g := range previous {
-		if s.groups[id] == g {
-			continue
-		}
-		s.sendLocked(g)
-		for _, p := range g.ports {
-			if p.group == g { // it has joined no other
-				p.group = nil
-				p.view.Store(nil)
-				p.operator.Store(&epoch.Operator{})
-				woken = append(woken, p.members...)
-			}
-		}
-	}
-}
-
-func (s *Shard) newGroupLocked(group *epoch.Group, ports []*Port) *localGroup {
-	s.incarnations++
-	g := &localGroup{
-		Group: group, shard: s, incarnation: s.incarnations, ports: ports, time: math.MinInt64,
-		update:   epoch.Update{State: &epoch.State{Views: make(map[ident.Name]epoch.View)}, Active: true},
-		updateAt: osclock.Mono(), tables: make(map[ident.Name]bool, len(ports)),
-	}
-	views := make(map[*epoch.State]*groupView) // by the last state, which most ports share
-	for _, p := range ports {
-		op, old := group.Operators[p.name], p.State()
-		view := views[old]
-		if view == nil {
-			view = &groupView{g, new(epoch.State)}
-			if old != nil { // running statements keep reading
-				view.initial.Epoch, view.initial.Views, view.initial.Common = old.Epoch, old.Views, old.Common
-			}
-			views[old] = view
-		}
-		g.tables[p.name] = op.Table != ""
-		if op.Table != "" {
-			g.update.State.Views[p.name] = view.initial.View(p.name)
-		}
-		unchanged := p.unchanged.Load() && p.group != nil
-		for _, m := range p.members {
-			m.listed = false
-			if unchanged && !m.needsListing() {
-				g.noteNewest(m)
-				continue
-			}
-			m.endIdle(view.initial)
-			g.noteReport(m)
-		}
-		p.group = g
-		if !unchanged {
-			p.operator.Store(new(op))
-		}
-		p.view.Store(view)
-	}
-	s.sendLocked(g)
-	return g
 }
 
 func wakeAll(members []*member) {
@@ -348,7 +271,7 @@ func (s *Shard) receive(u epoch.Update) {
 		g.time = max(g.time, state.Time)
 	}
 
-	g.state.Store(state)
+	g.shared.Store(&sharedState{state, g.incarnation})
 	if newRound {
 		g.resumeMerged(old, state)
 	}
@@ -377,7 +300,7 @@ func (s *Shard) receive(u epoch.Update) {
 // have ended already.
 func (g *localGroup) beginsAwaitedPass(old, state *epoch.State) bool {
 	for table, v := range state.Views {
-		if v.Pass == v.Published || !g.tables[table] {
+		if v.Pass == v.Published || g.tables[table] == 0 {
 			continue
 		}
 		if before := old.View(table); before.Pass != v.Pass || before.Published != v.Published {

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/flow/epoch"
-	"github.com/nervix-go/nervix/host/kernel/ident"
 )
 
 const (
@@ -38,7 +37,7 @@ func (m *member) addStall(s *epoch.Summary) {
 		// The write log changes with every commit, but its tables show which views that concerns.
 		published := state.Phase == epoch.Drain && !state.Loading[name] && r.Round == state.Round
 		outdates := len(state.Stalled) > 0 || len(state.Loading) > 0 && len(m.port.operator.Load().Gates) == 0
-		written := r.Rows > 0 && g.isWritable(name)
+		written := r.Rows > 0 && g.WritableTables.Has(name)
 		if (outdates || written) && published && r.Pending && name != g.WriteLog {
 			s.Changed = append(s.Changed, name)
 		}
@@ -60,14 +59,6 @@ func (m *member) addStall(s *epoch.Summary) {
 	}
 }
 
-// isWritable reports whether an operator is a writable table.
-func (g *localGroup) isWritable(name ident.Name) bool {
-	if g.writable == nil {
-		g.writable = g.WritableTables()
-	}
-	return g.writable[name]
-}
-
 // resumeMerged ends the idleness of the members that are new in State.Merged. Commits that cancel each
 // other cause no input, but the drain must wait until a reader of CHANGES has marked its view.
 func (g *localGroup) resumeMerged(old, state *epoch.State) {
@@ -75,7 +66,7 @@ func (g *localGroup) resumeMerged(old, state *epoch.State) {
 		return
 	}
 	for _, p := range g.ports {
-		if _, merged := state.Merged[p.name]; !merged || g.tables[p.name] {
+		if _, merged := state.Merged[p.name]; !merged || g.tables[p.name] > 0 {
 			continue
 		}
 		for _, m := range p.members {

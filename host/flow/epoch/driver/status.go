@@ -50,9 +50,9 @@ func (s *Shard) Status(table ident.Name) (status epoch.Status, ok bool) {
 		// This also keeps a view from ever finishing to load. Its readers keep waiting.
 		status.Detail, status.Blocked = u.Delay.Reason, true
 	}
-	for _, gate := range g.Operators[table].Gates {
+	for _, gate := range g.Operators.At(table).Gates {
 		if cause := u.State.Throttled[gate]; cause.Blocked && !status.Blocked {
-			status.Detail, status.Blocked = g.Operators[gate].Title+" is under backpressure from "+cause.Reason, true
+			status.Detail, status.Blocked = g.Operators.At(gate).Title+" is under backpressure from "+cause.Reason, true
 		}
 	}
 
@@ -61,7 +61,7 @@ func (s *Shard) Status(table ident.Name) (status epoch.Status, ok bool) {
 		status.Lagging, status.Age = true, time.Duration(max(s.now()-since, 0))
 	}
 
-	switch reason := g.Operators[table].Eventual; {
+	switch reason := g.Operators.At(table).Eventual; {
 	case !readable(view) && !delay.NeedsRepair(), view.Lagging:
 		status.Consistency = epoch.Loading
 	case !readable(view):
@@ -103,7 +103,7 @@ func (s *Shard) HeldBack(tables []ident.Name) (reasons map[ident.Name]string) {
 
 // heldBack is Shard.HeldBack for one table. g may be nil.
 func (g *localGroup) heldBack(table ident.Name) (reason string) {
-	if g == nil || g.Deferred || len(g.Operators[table].Gates) == 0 || !readable(g.update.State.View(table)) {
+	if g == nil || g.Deferred || len(g.Operators.At(table).Gates) == 0 || !readable(g.update.State.View(table)) {
 		return ""
 	}
 	cause, age, limit := g.update.Delay, g.age(), costlyEpoch
@@ -187,7 +187,7 @@ func (g *localGroup) activity() (moving, passing bool) {
 		view := state.View(table)
 		passing = passing || passed < view.Published
 		// The next pass starts at once, unless it waits for the units of another shard.
-		moving = moving || passed >= view.Pass && view.Pass < view.Published && len(g.Operators[table].Shards) == 1
+		moving = moving || passed >= view.Pass && view.Pass < view.Published && len(g.Operators.At(table).Shards) == 1
 	}
 	return moving, passing
 }
@@ -197,15 +197,19 @@ func (g *localGroup) activity() (moving, passing bool) {
 func (s *Shard) Flush(operators ...ident.Name) (flushed func() bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	last := make(map[*localGroup]epoch.Number)
+	type flushing struct {
+		incarnation uint64
+		epoch       epoch.Number
+	}
+	last := make(map[*localGroup]flushing)
 	flush := func(g *localGroup) {
 		if len(g.ports) == 0 {
 			return
 		}
 		// The open epoch may already be closing without the newest rows.
-		last[g] = g.update.State.Epoch + 1
-		if g.flush != last[g] {
-			g.flush = last[g]
+		last[g] = flushing{g.incarnation, g.update.State.Epoch + 1}
+		if g.flush != last[g].epoch {
+			g.flush = last[g].epoch
 			s.sendLocked(g)
 		}
 	}
@@ -222,9 +226,12 @@ func (s *Shard) Flush(operators ...ident.Name) (flushed func() bool) {
 	return func() bool {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		for g, number := range last {
+		for g, f := range last {
+			if s.groups[g.ID] != g || g.incarnation != f.incarnation || s.disconnected {
+				continue
+			}
 			moving, _ := g.activity()
-			if moving && g.update.State.Epoch <= number && s.groups[g.ID] == g && !s.disconnected {
+			if moving && g.update.State.Epoch <= f.epoch {
 				return false
 			}
 		}

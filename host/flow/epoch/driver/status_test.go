@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/nervix-go/nervix/host/flow/epoch"
+	"github.com/nervix-go/nervix/host/kernel/hashtrie"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 )
 
@@ -13,7 +14,8 @@ func TestObserverKnowsALagAcrossAChange(t *testing.T) {
 	s := NewShard(func() int64 { return 0 })
 	observe := func(id epoch.GroupID) {
 		s.Configure(nil, nil, &epoch.Group{
-			ID: id, Operators: map[ident.Name]epoch.Operator{"v": {Table: "v"}}, LookupInputs: map[ident.Name]bool{"v": true},
+			ID: id, Operators: hashtrie.Of(map[ident.Name]epoch.Operator{"v": {Table: "v"}}),
+			LookupInputs: map[ident.Name]bool{"v": true},
 		})
 	}
 	expect := func(when string, want bool) {

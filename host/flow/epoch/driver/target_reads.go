@@ -85,7 +85,7 @@ func (s *Service) chooseTargetLocked(g *coordinated, r *targetRead, snapshot epo
 	r.missing = nil
 	possible := s.wanted == nil
 	for _, table := range r.tables {
-		group := s.byTable[table]
+		group := s.groupOfLocked(table)
 		if group == nil {
 			continue
 		}

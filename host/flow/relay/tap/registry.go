@@ -63,7 +63,7 @@ type Feed struct {
 
 	// Guarded by registry.mu.
 	graph  *model.Graph
-	relays map[ident.Name][]*owner.Owner
+	relays func(ident.Name) []*owner.Owner
 }
 
 // NewFeed returns a feed without relays. now returns domain time. The caller must close the feed.
@@ -72,8 +72,9 @@ func (r *Registry) NewFeed(domain ident.Domain, now func() (vtime.Logical, bool)
 }
 
 // Connect attaches the taps to the relays of a graph, and detaches those whose relay is gone or has
-// another contract. relays has the subtasks that the execution owns. No row of that graph may have been published yet.
-func (f *Feed) Connect(graph *model.Graph, relays map[ident.Name][]*owner.Owner) {
+// another contract. relays returns the subtasks that the execution owns. No row of that graph may have been
+// published yet.
+func (f *Feed) Connect(graph *model.Graph, relays func(ident.Name) []*owner.Owner) {
 	r := f.registry
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -92,7 +93,7 @@ func (f *Feed) Connect(graph *model.Graph, relays map[ident.Name][]*owner.Owner)
 func (f *Feed) attachLocked(t *Tap) {
 	name := t.plan.Relay.Ref.Name
 	if plan := f.graph.Relay(name); plan != nil && plan.Contract() == t.contract {
-		t.attachLocked(f, f.relays[name])
+		t.attachLocked(f, f.relays(name))
 	} else {
 		t.attachLocked(f, nil)
 	}

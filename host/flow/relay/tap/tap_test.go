@@ -63,7 +63,7 @@ func TestTap(t *testing.T) {
 	defer blocking.Close()
 	defer dropping.Close()
 	feed := r.NewFeed("d", now)
-	feed.Connect(graph, relays)
+	feed.Connect(graph, func(name ident.Name) []*owner.Owner { return relays[name] })
 	if first, second, third := publish(), publish(), publish(); !first || !second || third {
 		t.Fatal("the tap and the relay must hold one batch each")
 	}
@@ -79,11 +79,11 @@ func TestTap(t *testing.T) {
 	end()
 	expect(blocking, DrainBytes/QueueBytes, 2)
 
-	feed.Connect(graphOf(t, "n I64 SENSITIVE"), relays)
+	feed.Connect(graphOf(t, "n I64 SENSITIVE"), func(name ident.Name) []*owner.Owner { return relays[name] })
 	publish()
 	expect(blocking, 0, 0)
 
-	feed.Connect(graph, relays)
+	feed.Connect(graph, func(name ident.Name) []*owner.Owner { return relays[name] })
 	publish()
 	publish()
 	feed.Close()
