@@ -61,7 +61,12 @@ func TestReadersOfMergedCommits(t *testing.T) {
 	reader.ExpectError("SELECT n FROM pairs", "40001")
 	strict.ExpectError("FETCH 2 c", "53200")
 	f.Do("INSERT INTO ids VALUES (1300)")
-	nodes.Contains(t, stale.Run("FETCH 2 c"), "1692601")
+	// The view can catch up before the last of those commits, so results with and without -5 may come first.
+	for change := stale.Run("FETCH 2 c"); !strings.Contains(change, "|1692601\n"); change = stale.Run("FETCH 2 c") {
+		if !strings.Contains(change, "|1692590\n") && !strings.Contains(change, "|1690000\n") {
+			t.Fatalf("no commit has this result: %s", change)
+		}
+	}
 	nodes.Equal(t, marked("audit"), true)
 	nodes.Equal(t, f.view("(SELECT count(*) AS n FROM direct)"), "n=2")
 	nodes.Equal(t, marked("direct"), false)
