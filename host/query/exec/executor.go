@@ -64,6 +64,8 @@ type Options struct {
 	System System
 	// OnlyCatalog is sqlapi.AdHoc.OnlyCatalog. It needs System.
 	OnlyCatalog bool
+	// UnrolledRounds is sqlapi.AdHoc.UnrolledRounds.
+	UnrolledRounds int
 	// Points has a relation for each result of ast.PointReads. A plan that reads one is not cached, because
 	// the name of a point may come to stand for another.
 	Points []query.PointRelation

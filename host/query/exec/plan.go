@@ -171,6 +171,7 @@ func (e *Executor) compile(r request) (_ *Plan, explain sqlapi.Explainer, err er
 		},
 	}
 	env.AdHoc.OnlyCatalog, env.AdHoc.Intermediate = options.OnlyCatalog, r.partial
+	env.AdHoc.UnrolledRounds = options.UnrolledRounds
 	if options.System != nil && !r.subscription {
 		env.AdHoc.CatalogFunction = p.functionFinder(options.System)
 	}

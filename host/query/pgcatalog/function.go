@@ -104,6 +104,11 @@ func always(v value) func(*call) value { return func(*call) value { return v } }
 // not be changed.
 func FindFunction(name string) []*sqlapi.CatalogFunction { return functions().byName[name] }
 
+// HasEffect reports whether a function changes the session or waits.
+func HasEffect(name string) bool {
+	return slices.ContainsFunc(FindFunction(name), func(f *sqlapi.CatalogFunction) bool { return f.HasEffect })
+}
+
 // Call computes the function with an ID, appends its result, and returns the size of that in bytes. It fails
 // with a *query.Error, an error of the session or the account, or the cause of ctx.
 func (x *Reader) Call(ctx context.Context, id int, arguments []any, result array.Builder) (bytes int, err error) {

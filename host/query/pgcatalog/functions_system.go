@@ -5,6 +5,7 @@ package pgcatalog
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -13,6 +14,10 @@ import (
 	"github.com/nervix-go/nervix/host/expr/pgfunc"
 	"github.com/nervix-go/nervix/host/query/pgtypes"
 )
+
+var processStart = currentTime()
+
+func currentTime() time.Time { return time.Unix(0, osclock.UTC().NS()).Truncate(time.Microsecond) }
 
 func addSessionFunctions(t *functionTable) {
 	t.add("version() text", func(c *call) value {
@@ -37,6 +42,7 @@ func addSessionFunctions(t *functionTable) {
 	t.add("col_description(oid, int4) text", func(c *call) value { return c.catalog().byOID[c.int(0)].comment(c.int(1)) })
 	t.add("pg_my_temp_schema() oid", func(c *call) value { return c.catalog().schemaOID(c.catalog().TemporarySchema) })
 	t.add("pg_backend_pid() int4", func(c *call) value { return int64(int32(c.session.ProcessID)) })
+	t.add("pg_postmaster_start_time() timestamptz", always(processStart))
 	t.add("getdatabaseencoding|pg_client_encoding() name", always("UTF8"))
 	t.add("pg_encoding_to_char(int4) name", always("UTF8"))
 	t.add("pg_char_to_encoding(name) int4", always(int64(6)))
@@ -104,6 +110,9 @@ func addObjectFunctions(t *functionTable) {
 	ofObject("pg_function_is_visible(oid) bool", functionObject, visible)
 	ofObject("pg_get_viewdef(regclass, any?) text", classObject, func(c *call, o *object) value {
 		return c.catalog().viewDefinition(o)
+	})
+	t.add("pg_indexam_has_property(oid, text) bool", func(c *call) value {
+		return valueIf(c.int(0) == btreeOID, slices.Contains([]string{"can_order", "can_unique", "can_multi_col"}, c.text(1)))
 	})
 	t.add("pg_get_serial_sequence(text, text) text", serialSequence)
 	t.add("pg_get_expr(text, oid, bool?) text", func(c *call) value { return c.args[0] })
@@ -185,6 +194,8 @@ func addAbsentFeatures(t *functionTable) {
 		"pg_get_function_sqlbody|pg_get_functiondef|pg_tablespace_location(oid) text",
 		"pg_table_size|pg_relation_size|pg_total_relation_size|pg_indexes_size(regclass) int8",
 		"pg_database_size|pg_tablespace_size(any) int8",
+		"pg_stat_get_numscans(oid) int8",
+		"pg_available_extension_versions() (name name, version text)",
 		"pg_partition_ancestors(regclass) (relid regclass)",
 		"pg_options_to_table(text[]) (option_name text, option_value text)",
 		"aclexplode(text[]) (grantor oid, grantee oid, privilege_type text, is_grantable bool)",

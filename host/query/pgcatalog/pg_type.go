@@ -77,7 +77,7 @@ func (t *pgType) String() string { return t.sqlName }
 // storedScalars has the types of the catalog's columns that are neither OIDs nor read as text.
 var storedScalars = map[string]types.Scalar{
 	"bool": types.Bool, "int2": types.I16, "int4": types.I32, "int8": types.I64, "oid": types.I64, "xid": types.I64,
-	"float4": types.F32, "float8": types.F64, "timestamptz": types.Datetime,
+	"float4": types.F32, "float8": types.F64, "timestamptz": types.Datetime, "bytea": types.Bytes,
 }
 
 // stored returns the type that queries see in a column of the catalog.

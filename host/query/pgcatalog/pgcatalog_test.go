@@ -97,6 +97,7 @@ func prepare(session Session, text string) (*exec.Plan, error) {
 	}
 	return (&exec.Executor{MemoryLimit: session.MemoryLimit}).Prepare(nil, q.Query, exec.Options{
 		Postgres: true, Dialect: sqlapi.Dialect{Postgres: true}, OnlyCatalog: true, System: system{session: session},
+		UnrolledRounds: 4,
 	})
 }
 

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	_ "embed"
+	"slices"
 	"strings"
 	"sync"
 
@@ -43,7 +44,11 @@ func parseRelation(paragraph string) *systemRelation {
 	r.positions = map[string]int{}
 	var fields []types.Field
 	layout := &ast.Layout{Logical: map[string]string{}}
-	for i, column := range append(words[4:], sqlapi.TableOIDField+":oid="+words[2], sqlapi.RowNumberField+":int8") {
+	hidden := []string{sqlapi.TableOIDField + ":oid=" + words[2], sqlapi.RowNumberField + ":int8"}
+	if r.relkind == "r" {
+		hidden = slices.Insert(hidden, 0, sqlapi.VersionField+":xid=1")
+	}
+	for i, column := range slices.Concat(words[4:], hidden) {
 		declaration, initial, _ := strings.Cut(column, "=")
 		name, typeName, _ := strings.Cut(declaration, ":")
 		t := typesByName[typeName]
@@ -181,6 +186,7 @@ var rowGenerators = map[string]func(c *catalog, emit func(columns)){
 	"pg_settings":        settingRows,
 	"pg_tables":          tableRows,
 	"pg_tablespace":      tablespaceRows,
+	"pg_timezone_names":  zoneRows,
 	"pg_type":            typeRows,
 	"pg_user":            userRows,
 	"pg_views":           viewRows,

@@ -5,10 +5,17 @@ package pgcatalog
 import (
 	"maps"
 	"strconv"
+	"strings"
 )
 
-// Unlike in PostgreSQL, information_schema includes materialized views. Tools such as Grafana offer
-// only what it lists, and these views exist to be queried.
+// standardClasses returns the relations of some kinds that information_schema lists. PostgreSQL leaves out
+// materialized views, so its tools add them from pg_class. DuckDB's dialect lists them, as DuckDB does all views.
+func (c *catalog) standardClasses(relkinds string) []*object {
+	if c.x.session.PostgresDialect {
+		relkinds = strings.ReplaceAll(relkinds, string(MaterializedView), "")
+	}
+	return c.accessibleClasses(relkinds)
+}
 
 func yesOrNo(condition bool) string {
 	if condition {
@@ -50,26 +57,26 @@ func standardRoutineRows(c *catalog, emit func(columns)) {
 }
 
 func standardTableRows(c *catalog, emit func(columns)) {
-	for _, o := range c.accessibleClasses("r") {
+	for _, o := range c.standardClasses("r") {
 		kind := "BASE TABLE"
 		if o.schema == c.TemporarySchema {
 			kind = "LOCAL TEMPORARY"
 		}
 		emit(c.withTable(o, columns{"table_type": kind, "is_insertable_into": yesOrNo(o.writable())}))
 	}
-	for _, o := range c.accessibleClasses("vm") {
+	for _, o := range c.standardClasses("vm") {
 		emit(c.withTable(o, columns{"table_type": "VIEW"}))
 	}
 }
 
 func standardViewRows(c *catalog, emit func(columns)) {
-	for _, o := range c.accessibleClasses("vm") {
+	for _, o := range c.standardClasses("vm") {
 		emit(c.withTable(o, columns{"view_definition": c.viewDefinition(o)}))
 	}
 }
 
 func standardColumnRows(c *catalog, emit func(columns)) {
-	for _, o := range c.accessibleClasses("rvm") {
+	for _, o := range c.standardClasses("rvm") {
 		for i, a := range o.attributes {
 			r := columns{
 				"column_name": a.name, "ordinal_position": a.position, "dtd_identifier": strconv.Itoa(i + 1),

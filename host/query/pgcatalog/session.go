@@ -19,6 +19,8 @@ type Session struct {
 	User, SessionUser, Database string
 	ProcessID                   uint32
 	Settings                    Settings
+	// PostgresDialect is set if the database has that dialect.
+	PostgresDialect bool
 	// Locks is nil if the session cannot hold any.
 	Locks Locks
 	// AllowsEffects is set if the statement may call functions that change the session.

@@ -22,7 +22,7 @@ func (s *session) catalogSession() pgcatalog.Session {
 	return pgcatalog.Session{
 		User: string(s.role()), SessionUser: string(s.options.User), Database: s.database(),
 		ProcessID: s.options.ProcessID, Settings: catalogSettings{s}, Locks: s.catalogLocks(),
-		SearchPath: s.searchPath, MemoryLimit: s.config.Executor.MemoryLimit,
+		SearchPath: s.searchPath, MemoryLimit: s.config.Executor.MemoryLimit, PostgresDialect: s.isPostgres(),
 		Definitions: s.visibleDefinitions, Activity: s.visibleActivity, List: s.listObjects, RestorePoints: s.listRestorePoints,
 	}
 }

@@ -5,6 +5,7 @@ package session
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -96,6 +97,7 @@ func namesSchema(text, schema string) bool {
 func (s *session) prepareCatalog(ctx context.Context, stmt *ast.QueryStatement, declared []query.Column) (*statement, error) {
 	q := &catalogQuery{session: s, stmt: stmt, literalZone: cmp.Or(s.preparedZone, s.zoneName())}
 	q.options = exec.Options{Postgres: true, Declared: declared, OnlyCatalog: true, System: &systemAccess{live: s}}
+	q.options.UnrolledRounds = firstUnrolledRounds
 	if err := q.compile(ctx); err != nil {
 		return nil, err
 	}
@@ -124,12 +126,42 @@ func (q *catalogQuery) compile(ctx context.Context) error {
 	return err
 }
 
+// The compiler writes out the rounds of a recursion inside a subquery, at a cost that grows with their square.
+// So a query starts with few, and gets twice as many whenever it fails for a row.
+const firstUnrolledRounds, maxUnrolledRounds = 4, 32
+
 func (q *catalogQuery) execute(ctx context.Context, call query.Call) (query.Result, error) {
-	if q.options.Dialect != q.currentDialect() {
-		if err := q.compile(ctx); err != nil {
-			return query.Result{}, err
+	for outdated := q.options.Dialect != q.currentDialect(); ; outdated = true {
+		if outdated {
+			if err := q.compile(ctx); err != nil {
+				return query.Result{}, err
+			}
 		}
+		result, err := q.run(ctx, call)
+		failure, ok := errors.AsType[*query.Error](err)
+		if !ok || failure.Diagnostics[0].Code != fault.EvaluationFailed || !q.mayUnrollFurther() {
+			return result, err
+		}
+		q.options.UnrolledRounds *= 2
 	}
+}
+
+// mayUnrollFurther reports whether the query has a recursion inside a subquery, and may run again.
+func (q *catalogQuery) mayUnrollFurther() bool {
+	var recursive, hasEffect bool
+	ast.InspectSQL(q.stmt, func(node any) bool {
+		switch node := node.(type) {
+		case *ast.Query:
+			recursive = recursive || node != q.stmt.Query && node.IsRecursive()
+		case *ast.SQLExpr:
+			hasEffect = hasEffect || node.Kind == ast.SQLCall && pgcatalog.HasEffect(node.Text)
+		}
+		return true
+	})
+	return recursive && !hasEffect && q.options.UnrolledRounds < maxUnrolledRounds
+}
+
+func (q *catalogQuery) run(ctx context.Context, call query.Call) (query.Result, error) {
 	var clock query.Snapshot
 	if !q.session.isPaced() { // the wall clock must not become the time of such a transaction
 		clock = q.session.atTransactionTime(nil)

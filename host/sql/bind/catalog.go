@@ -22,7 +22,7 @@ func (b *Binder) systemRows(s *scope, relation *sqlapi.Relation) {
 	s.bindings = s.bindings[:last]
 	for i := range s.bindings {
 		column := &s.bindings[i]
-		column.notInStar = column.name == sqlapi.TableOIDField
+		column.notInStar = column.name == sqlapi.TableOIDField || column.name == sqlapi.VersionField
 		if !b.Dialect.Postgres {
 			column.value = scalar.WithoutCatalogType(column.value)
 			continue

@@ -10,9 +10,6 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
-// unrolledRounds is how many rounds of a recursion inside a subquery can have rows.
-const unrolledRounds = 4
-
 // The executor runs only a recursion that begins a statement. But clients also follow chains of types or
 // roles in correlated subqueries of the catalog. Those chains are short, so the binder writes out their
 // first rounds:
@@ -32,7 +29,7 @@ func (b *Binder) unrolled(clause []ast.NamedQuery, index int) (_ ast.NamedQuery,
 	union := step.Selects[0].Operator
 	named.Recursive = false
 	all, round := &ast.Query{Node: seed.Node}, &seed
-	for i := range unrolledRounds {
+	for i := range max(b.env.AdHoc.UnrolledRounds, 1) {
 		operator := union
 		if i == 0 {
 			operator = ast.SetOperator{}
@@ -62,6 +59,7 @@ func setOperand(operator ast.SetOperator, q *ast.Query) *ast.Select {
 func (b *Binder) rejectOmittedRounds(s *scope, n *namedQuery) {
 	c := b.newClause("WITH", &scope{}, n.around)
 	hasMore := c.subqueryValue(&ast.SQLExpr{Kind: ast.SQLSubquery, Text: "exists", Query: n.omitted})
-	message := fmt.Sprintf("WITH RECURSIVE in a subquery has more than %d rounds; begin the statement with it", unrolledRounds)
+	message := fmt.Sprintf("WITH RECURSIVE in a subquery has more than %d rounds; begin the statement with it",
+		b.env.AdHoc.UnrolledRounds)
 	s.node = c.filter(s.node, b.FailIf(hasMore, message))
 }

@@ -21,7 +21,7 @@ const expandArray = "_pg_expandarray"
 
 // onlyInCatalog lists the functions that only a query of the catalog has. Elsewhere, pg_typeof would call
 // a varchar text, and like_escape can be DuckDB's function.
-var onlyInCatalog = []string{expandArray, "like_escape", "pg_typeof"}
+var onlyInCatalog = []string{expandArray, "like_escape", "pg_typeof", "txid_current"}
 
 // ReadsOnlyCatalog returns sqlapi.AdHoc.OnlyCatalog.
 func (b *Builder) ReadsOnlyCatalog() bool { return b.env.AdHoc != nil && b.env.AdHoc.OnlyCatalog }
@@ -56,6 +56,8 @@ func (b *Builder) CatalogFunction(name string, args ...*plan.Expr) *plan.Expr {
 		result = b.catalogCall("regtypein", plan.String(`"`+strings.Replace(string(t)+`"`, `[]"`, `"[]`, 1)))
 	case name == "like_escape" && len(args) == 2:
 		result = pgKernel("backslashes")(b, args)
+	case name == "txid_current" && len(args) == 0: // transactions have no numbers, but this also grows
+		result = b.Function("epoch_us", b.Function("now"))
 	case name == expandArray && len(args) == 1 && isList(args[0]):
 		result = b.let(withBounds(args[0], plan.FromOne), b.numberedElements)
 	default:
@@ -138,6 +140,11 @@ func catalogResult(f *sqlapi.CatalogFunction) plan.Type {
 		members = append(members, pgType(column.Type).representation())
 	}
 	return plan.ListOf(plan.StructOf(names, members))
+}
+
+// pgTransactionAge is 0 for any transaction; see sqlapi.VersionField.
+func pgTransactionAge(b *Builder, args []*plan.Expr) *plan.Expr {
+	return plan.OnlyIf(plan.IsNotNull(args[0]), b.PostgresNumber("0"))
 }
 
 // HasEffect reports whether x calls a function that must run even if nothing reads its result.

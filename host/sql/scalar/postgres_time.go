@@ -46,6 +46,7 @@ func init() {
 		{"timezone(text, T)" + timestamps, pgAtTimeZone},
 		{"age(T, T) interval" + timestamps, computedOnce(pgAge)},
 		{"age(T) interval" + timestamps, pgAgeToday},
+		{"age(xid) int4", pgTransactionAge},
 		{"isfinite(T) bool" + timestamps + " date interval", pgIsFinite},
 		{"justify_hours(interval) interval", pgJustify("hours")},
 		{"justify_days(interval) interval", pgJustify("days")},

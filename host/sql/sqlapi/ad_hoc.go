@@ -44,6 +44,9 @@ type AdHoc struct {
 	// OnlyCatalog is set for a query that reads nothing but definitions. Such a query can call functions
 	// with effects. Session is nil for it, because those can change the session while it runs.
 	OnlyCatalog bool
+	// UnrolledRounds is how many rounds with rows a recursion can have inside a subquery of such a query. One
+	// with more fails when it runs.
+	UnrolledRounds int
 	// Intermediate means that another plan reads the result, so that a regclass stays a number.
 	Intermediate bool
 }

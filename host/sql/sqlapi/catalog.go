@@ -25,6 +25,9 @@ type CatalogColumn struct{ Name, Type string }
 const (
 	// TableOIDField has the OID of the relation.
 	TableOIDField = "tableoid"
+	// VersionField stands for the transaction that has written the row. It is the same in all rows, and its age
+	// is 0. So a client that reads only the rows that have changed reads them all.
+	VersionField = "xmin"
 	// RowNumberField has the position of the row.
 	RowNumberField = "_row_number"
 )

@@ -148,3 +148,17 @@ func TestCatalogShowsWhatTheUserMaySee(t *testing.T) {
 	admin.Run("REVOKE READ ON DOMAIN shop FROM clerk")
 	clerk.ExpectError(relations, "42501")
 }
+
+func TestInformationSchemaFollowsTheDialect(t *testing.T) {
+	node := nodes.NewWorkspace(t).Serve()
+	admin := pgclient.CreateDatabase(t, node, "shop")
+	for dialect, want := range map[string]string{"postgres": "sales", "duckdb": "sales\ntotals"} {
+		admin.Run("CREATE DATABASE in_" + dialect + " DIALECT " + dialect)
+		conn := pgclient.Connect(t, pgclient.URL(node, "in_"+dialect))
+		conn.Run("CREATE TABLE sales (amount int); CREATE MATERIALIZED VIEW totals AS SELECT count(*) AS n FROM sales")
+		for _, relation := range []string{"tables", "columns"} {
+			conn.Expect("SELECT table_name FROM information_schema."+relation+" WHERE table_schema = 'public' ORDER BY 1", want)
+		}
+		conn.Expect("SELECT relkind FROM pg_class WHERE relname = 'totals'", "m")
+	}
+}
