@@ -81,6 +81,8 @@ func (a *alteration) apply() {
 		a.schema(def)
 	case *ast.CreateWire:
 		a.wire(def)
+	case *ast.CreateType:
+		a.addValue(def, a.op.Value.(ast.AddedValue))
 	case *ast.CreateRelay:
 		a.relay(def)
 	case *ast.CreateBranch:

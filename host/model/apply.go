@@ -28,7 +28,7 @@ func (c *candidate) apply(changes []ast.Statement) (existed []bool, notices []st
 		case *ast.GrantPrivileges:
 			c.grants.add(c, i, one)
 		case ast.Definition:
-			existed[n], notices[n] = c.create(i, replaceView(c, i, one))
+			existed[n], notices[n] = c.create(i, replaceRoutine(c, i, replaceView(c, i, one)))
 		case *ast.Alter:
 			c.alterAndRename(i, one)
 		case *ast.Rebind:
@@ -90,6 +90,9 @@ func (c *candidate) create(i int, def ast.Definition) (existed bool, notice stri
 		return true, ""
 	}
 	if namespace := ast.NamespaceOf(def); namespace != "" && !c.canCreateNamespace(i, namespace) {
+		return false, ""
+	}
+	if ast.IsInlined(ref.Kind) && !c.canCreateInlined(i, def) {
 		return false, ""
 	}
 	if head.Compiled != nil { // only a restore creates compiled definitions

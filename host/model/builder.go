@@ -41,6 +41,8 @@ func build(c *candidate, objects []ident.Ref) *Graph {
 			(&report{c: c, e: e}).check(fault.ModelUnsupported, e.def.Head().Name.Span, e.ref.Kind.String()+" is not supported by this version")
 		}
 	}
+	b.each(ident.KindType, b.inlined)
+	b.each(ident.KindRoutine, b.inlined)
 	b.each(ident.KindTable, b.reportCompiled)
 	b.each(ident.KindView, b.reportCompiled)
 	b.each(ident.KindSchema, b.schema)
@@ -90,7 +92,7 @@ func knownKind(kind ident.Kind) bool {
 	switch kind {
 	case ident.KindSchema, ident.KindCodec, ident.KindBranch, ident.KindRelay, ident.KindResource, ident.KindClient,
 		ident.KindVhost, ident.KindEndpoint, ident.KindHashMap, ident.KindUDF, ident.KindPlacement, ident.KindMirror,
-		ident.KindFunction, ident.KindIndex:
+		ident.KindFunction, ident.KindIndex, ident.KindType, ident.KindRoutine:
 		return true
 	default:
 		return ast.KindOf(kind) != nil || ast.IsSQL(kind) || slices.Contains(ast.WireKinds, kind)

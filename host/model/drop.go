@@ -15,6 +15,9 @@ import (
 
 // drop applies change i. It checks all names first, because CASCADE from one can reach another.
 func (c *candidate) drop(i int, s *ast.Drop) {
+	if c.hasOtherSignature(i, s) {
+		return
+	}
 	var refs []ident.Ref
 	for _, name := range s.Names() {
 		ref := c.ref(s.Kind, name.Name)
@@ -89,6 +92,10 @@ func (c *candidate) withDependents(refs []ident.Ref) []ident.Ref {
 		}
 		for _, part := range used {
 			for user := range c.now.Referrers(part) {
+				// PostgreSQL would drop only a column or constraint, so the table stays and fails the change.
+				if ast.IsInlined(ref.Kind) && user.Kind == ident.KindTable {
+					continue
+				}
 				// A view names its inputs itself. Its parts can also be named by what does not depend on it,
 				// such as the letter store of a table that it replays.
 				if def := c.now.Find(user); !ast.IsGenerated(def) && !retired.Is(def) {

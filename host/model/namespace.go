@@ -30,7 +30,7 @@ func (c *candidate) canCreateNamespace(i int, name string) bool {
 	return false
 }
 
-// droppedMembers returns the tables and views that change i drops with their namespace. That of a
+// droppedMembers returns the objects that change i drops with their namespace. That of a
 // session's temporary objects has no definition, and can be dropped all the same.
 func (c *candidate) droppedMembers(i int, s *ast.Drop) []ident.Ref {
 	namespace := ast.NamespaceOf(c.now.Find(c.ref(s.Kind, s.Name.Name)))
@@ -42,6 +42,13 @@ func (c *candidate) droppedMembers(i int, s *ast.Drop) []ident.Ref {
 		return nil
 	}
 	members := c.now.RelationsWithPrefix(string(s.Name.Name))
+	for _, kind := range []ident.Kind{ident.KindRoutine, ident.KindType} {
+		for def := range c.now.OfKind(kind) {
+			if strings.HasPrefix(string(def.DefName()), string(s.Name.Name)) {
+				members = append(members, c.now.Ref(def))
+			}
+		}
+	}
 	if len(members) > 0 && !s.Cascade {
 		c.atChange(i, fault.At(fault.StageResolve, fault.ObjectReferenced, s.Name.Span,
 			"the schema "+namespace+" contains "+object(members[0]), "drop that first, or add CASCADE"))

@@ -32,7 +32,7 @@ func (c *candidate) level(ref ident.Ref, effect Effect) Level {
 		return LevelEntityPause
 	}
 	runsNothing := ref.Kind == ident.KindPlacement || ref.Kind == ident.KindMirror || ref.Kind == ident.KindFunction ||
-		ast.InSchema(ref.Kind)
+		ast.InSchema(ref.Kind) || ast.IsInlined(ref.Kind)
 	if old == nil || runsNothing || effect != Paused && effect != Rebuilt {
 		return LevelDynamic
 	}

@@ -53,7 +53,9 @@ func (c *candidate) compileKeyedTable(ref ident.Ref, table *ast.CreateTable) *ge
 		compiled.Serial = c.sqlDomain().NextSerial()
 	}
 	if old == nil || out.Reset != "" {
-		*compiled = ast.Compiled{Generation: compiled.Generation + 1, Layout: compiled.Layout, Serial: c.sqlDomain().NextSerial()}
+		*compiled = ast.Compiled{
+			Generation: compiled.Generation + 1, Layout: compiled.Layout, Serial: c.sqlDomain().NextSerial(), Uses: compiled.Uses,
+		}
 		ingestor := c.ref(ident.KindIngestor, ref.Name)
 		if c.base.Find(ingestor) != nil && sqlparts.CanRewind(c.now, table) {
 			c.resets = append(c.resets, ingestor)
@@ -78,7 +80,8 @@ func (c *candidate) keyedResetReason(old, next *ast.CreateTable) string {
 		return c.sql.sourceResets[c.now.Ref(next)]
 	case astutil.Shape(old.Key) != astutil.Shape(next.Key):
 		return "its key changes"
-	case generations.ChangesValues(old, next), c.sqlDomain().ChangesFunction(c.base.PartDefinitions(c.base.Ref(old))):
+	case generations.ChangesValues(old, next),
+		c.sqlDomain().ChangesFunction(append(c.base.PartDefinitions(c.base.Ref(old)), old)):
 		return "a column changes"
 	case slices.ContainsFunc(added, func(column ast.TableColumn) bool { return column.NotNull || column.Computed != nil }):
 		return "its rows lack a new column"

@@ -18,7 +18,7 @@ import (
 func (c *candidate) tableParts(ref ident.Ref, old, table *ast.CreateTable) *generations.Outcome {
 	compiled := astutil.CompiledOf(c.base.Find(ref))
 	stored := c.base.PartDefinitions(ref)
-	if old != nil && astutil.Equivalent(old, table) && c.sqlDomain().Unchanged(c.now.Dependencies(table)) {
+	if old != nil && astutil.Equivalent(old, table) && c.sqlDomain().Unchanged(c.now.Dependencies(old)) {
 		return &generations.Outcome{Compiled: &compiled, Parts: stored}
 	}
 	env, lookups := c.sqlCompiler().Environment(c.now)
@@ -30,7 +30,10 @@ func (c *candidate) tableParts(ref ident.Ref, old, table *ast.CreateTable) *gene
 	if len(errs) > 0 {
 		return &generations.Outcome{Errors: lookups.Relate(errs)}
 	}
-	compiled.Timing = plan.Timing
+	compiled.Timing, compiled.Uses = plan.Timing, nil
+	for _, used := range slices.SortedFunc(slices.Values(plan.Reads), catalog.CompareRefs) {
+		compiled.Uses = append(compiled.Uses, astutil.ObjectOf(used))
+	}
 	if env.Retained == nil {
 		compiled.Layout = plan.Layout
 	} else {
@@ -61,13 +64,15 @@ func (c *candidate) compileTable(ref ident.Ref, table *ast.CreateTable) *generat
 		out.Reset = "its source is replaced"
 	case slices.Contains(c.resets, ingestor):
 		out.Reset = "its ingestor is reset"
-	case generations.ChangesValues(old, table) || c.sqlDomain().ChangesFunction(out.Parts):
+	case generations.ChangesValues(old, table) || c.sqlDomain().ChangesFunction(append(slices.Clip(out.Parts), old)):
 		compiled.Generation++
 	case old.Decode.Format != table.Decode.Format && sqlparts.CanReplay(c.now, ref): // the old format may have misread records
 		compiled.Generation++
 	}
 	if out.Reset != "" {
-		*compiled = ast.Compiled{Generation: compiled.Generation + 1, Layout: compiled.Layout, Timing: compiled.Timing}
+		*compiled = ast.Compiled{
+			Generation: compiled.Generation + 1, Layout: compiled.Layout, Timing: compiled.Timing, Uses: compiled.Uses,
+		}
 		if sqlparts.CanRewind(c.now, table) {
 			c.resets = append(c.resets, ingestor, c.ref(ident.KindPacer, ref.Name+ast.PacerSuffix))
 		}

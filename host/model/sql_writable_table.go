@@ -48,6 +48,7 @@ func (c *candidate) compileWritableTable(ref ident.Ref, table *ast.CreateTable) 
 	}
 	*out.Compiled = ast.Compiled{
 		Generation: out.Compiled.Generation + 1, Layout: out.Compiled.Layout, Serial: c.sqlDomain().NextSerial(),
+		Uses: out.Compiled.Uses,
 	}
 	if c.base.Find(ref) != nil {
 		out.Reset = recreatedReason

@@ -14,6 +14,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/sql/sqlapi"
 )
@@ -30,6 +31,8 @@ type Column struct {
 	Origin    sqlapi.Origin
 	// Padded marks a numeric of PostgreSQL's dialect whose scale was not declared.
 	Padded bool
+	// Enum names the type of a column that has the values of an enum as text.
+	Enum ident.Name
 
 	// The other fields describe a parameter. Fallback and MayBeBytes are as in sqlapi.Parameter.
 	Fallback   types.Type

@@ -12,6 +12,7 @@ import (
 	"github.com/nervix-go/nervix/host/sql/bind"
 	"github.com/nervix-go/nervix/host/sql/plan"
 	"github.com/nervix-go/nervix/host/sql/rules"
+	"github.com/nervix-go/nervix/host/sql/scalar"
 	"github.com/nervix-go/nervix/host/sql/sqlapi"
 	"github.com/nervix-go/nervix/host/sql/stream"
 )
@@ -63,6 +64,7 @@ func CompileAdHoc(
 		result.Columns = append(result.Columns, column)
 	}
 	result.Layout = plan.NewLayout(fields)
+	result.Layout.Enums = bound.Enums
 	return result, explain, nil
 }
 
@@ -107,3 +109,6 @@ func rejectSensitive(ctx *plan.Context, q *plan.Query, exprs ...*plan.Expr) {
 			"use other columns")
 	}
 }
+
+// IsPostgresFunction is scalar.IsPostgresFunction.
+func IsPostgresFunction(name string) bool { return scalar.IsPostgresFunction(name) }

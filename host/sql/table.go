@@ -15,7 +15,9 @@ import (
 func CompileTable(t *ast.CreateTable, env Environment) (result *Plan, errs fault.Diagnostics) {
 	defer plan.Recover(&errs)
 	ctx := plan.NewContext(t.Name.Span)
-	result = stream.Table(ctx, env, bind.New(ctx, env).Table(t, env.Retained))
+	binder := bind.New(ctx, env)
+	result = stream.Table(ctx, env, binder.Table(t, env.Retained))
+	result.Reads = binder.Inlined()
 	if env.Dialect.Postgres && !env.Dialect.ExactProducts && !t.Writable { // it may have computed columns
 		result.Layout.Dialect = ast.RoundingDialect
 	}

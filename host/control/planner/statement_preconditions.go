@@ -18,6 +18,8 @@ func UsesExisting(stmt ast.Statement) bool {
 	switch stmt := stmt.(type) {
 	case *ast.CreateView, *ast.CreateIndex, *ast.Alter, *ast.Drop:
 		return true
+	case *ast.CreateRoutine:
+		return stmt.OrReplace
 	case ast.Definition:
 		return len(relaysOf(stmt)) > 0
 	}
@@ -37,6 +39,8 @@ func (d Domain) Preconditions(stmt ast.Statement, queued func() []ast.Statement)
 			list = append(list, d.expectSubjects(stmt, SameDefinition)...)
 		}
 		return list
+	case *ast.CreateRoutine:
+		return d.expectSubjects(stmt, SameDefinition)
 	case *ast.CreateIndex:
 		return d.expectRelation(Precondition{Name: stmt.Relation.Name, Scope: SameObject})
 	case *ast.Alter:

@@ -56,6 +56,8 @@ func Normalize(text, typeName, zone string) (string, error) {
 	case "bytea":
 		value, err := ParseBytea([]byte(text))
 		return hex.EncodeToString(value), err
+	case "enum": // the caller has tested for its values
+		return "", unparsable("the text is not a value of the enum")
 	case "uuid":
 		return normalizeUUID(text)
 	case "json", "jsonb":

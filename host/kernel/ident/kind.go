@@ -52,6 +52,8 @@ const (
 	KindPacer        Kind = 42
 	KindIndex        Kind = 43
 	KindInvoker      Kind = 44
+	KindType         Kind = 45
+	KindRoutine      Kind = 46 // a function in SQL
 )
 
 // role groups the kinds that code treats alike.
@@ -115,6 +117,8 @@ var kinds = [256]struct {
 	KindPacer:        {"PACER", operator},
 	KindIndex:        {"INDEX", declaration},
 	KindInvoker:      {"INVOKER", operator},
+	KindType:         {"TYPE", declaration},
+	KindRoutine:      {"ROUTINE", declaration},
 }
 
 // String is the kind as NSPL writes it, for example `WIRE JSON SCHEMA`.

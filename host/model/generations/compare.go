@@ -26,14 +26,14 @@ func (d Domain) Unchanged(refs []ident.Ref) bool {
 	return same
 }
 
-// ChangesFunction reports whether the changes replace a UDF that one of the definitions calls.
+// ChangesFunction reports whether the changes replace a UDF or routine that one of the definitions calls.
 func (d Domain) ChangesFunction(callers []ast.Definition) bool {
 	var functions []ident.Ref
 	for _, def := range callers {
 		functions = append(functions, d.After.Dependencies(def)...)
 	}
 	return !d.Unchanged(slices.DeleteFunc(functions, func(ref ident.Ref) bool {
-		return ref.Kind != ident.KindUDF || d.Before.Find(ref) == nil
+		return ref.Kind != ident.KindUDF && ref.Kind != ident.KindRoutine || d.Before.Find(ref) == nil
 	}))
 }
 

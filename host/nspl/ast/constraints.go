@@ -7,13 +7,46 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/nervix-go/nervix/host/kernel/ident"
 )
 
-// Identity is `GENERATED (ALWAYS | BY DEFAULT) AS IDENTITY [(START WITH Start INCREMENT BY Increment)]`,
-// or a type such as SERIAL. Increment is positive.
+// Identity is `GENERATED (ALWAYS | BY DEFAULT) AS IDENTITY [(options)]`, or a type such as `SERIAL [(options)]`.
+// The options are SEQUENCE NAME, START WITH and INCREMENT BY. Increment is positive.
 type Identity struct {
 	Always, Serial   bool
 	Start, Increment int64
+	// Name is that of the sequence, without a schema. It is empty for the name that the column implies.
+	Name string `shape:"-"`
+}
+
+// SequenceSuffix ends the name of the table that stores a sequence of CREATE SEQUENCE.
+//
+// The write log keeps counters only for identity columns. So a sequence s that no column uses is an empty table
+// s__sequence, whose only column has the sequence name s. It is stored, backed up and restored like any table.
+// A column whose default becomes nextval('s') takes the counter over, and that table is dropped.
+const SequenceSuffix = "__sequence"
+
+// IsSequence reports whether the table only stores a sequence; see SequenceSuffix.
+func (c *CreateTable) IsSequence() bool {
+	return strings.HasSuffix(string(c.DefName()), SequenceSuffix) && len(c.Columns) == 1 &&
+		c.Columns[0].Identity != nil && c.Columns[0].Identity.Name != ""
+}
+
+// NextvalSequence returns the s of nextval('s') or nextval('s'::regclass), without the quotes of its names.
+// It returns "" for any other expression. e may be nil.
+func NextvalSequence(e *SQLExpr) string {
+	if !e.IsCall("nextval") || len(e.Args) != 1 {
+		return ""
+	}
+	name := e.Args[0]
+	for name.Kind == SQLCast {
+		name = name.Args[0]
+	}
+	if name.Kind != SQLString {
+		return ""
+	}
+	return strings.ReplaceAll(name.Text, `"`, "")
 }
 
 // Unique is `[CONSTRAINT Name] UNIQUE [INDEX] (Columns)`, on a column or on the table.
@@ -30,6 +63,11 @@ type ForeignKey struct {
 	Columns []SQLName
 	// Text is the SQL from REFERENCES on.
 	Text string
+	// Table is as it is written. Referenced is nil for its PRIMARY KEY.
+	Table      ident.Name
+	Referenced []SQLName
+	// Actions has the words from ON DELETE, MATCH and the like up to NOT ENFORCED, in upper case.
+	Actions string
 }
 
 // ColumnIndex returns the position of a declared column, or -1. Case matters only between names that
@@ -131,13 +169,24 @@ func (c *CreateTable) PrimaryKeyName() string { return cmp.Or(c.KeyName, c.deriv
 
 // SequenceName returns the name of the sequence of an identity column, without a schema.
 func (c *CreateTable) SequenceName(column int) string {
+	return cmp.Or(c.Columns[column].Identity.Name, c.DerivedSequenceName(column))
+}
+
+// DerivedSequenceName returns the name that the sequence of a column has without SEQUENCE NAME.
+func (c *CreateTable) DerivedSequenceName(column int) string {
 	return c.derivedName(nameEnding("seq", c.Columns[column].Name))
 }
 
 // Columns returns each mention of a column in the condition.
 func (c Check) Columns() (names []SQLName) {
+	var schemas []*SQLExpr
 	InspectSQL(c.Condition, func(node any) bool {
-		if e, ok := node.(*SQLExpr); ok && e.Kind == SQLColumn {
+		e, ok := node.(*SQLExpr)
+		switch {
+		case !ok:
+		case e.CallQualifier() == PublicSchema:
+			schemas = append(schemas, e.Args[0])
+		case e.Kind == SQLColumn && !slices.Contains(schemas, e):
 			names = append(names, e.Names[0])
 		}
 		return true

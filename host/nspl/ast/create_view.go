@@ -3,6 +3,7 @@
 package ast
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
@@ -100,6 +101,9 @@ type TableColumn struct {
 	DefaultText string   `shape:"-"`
 	// Identity is nil unless the column is SERIAL or GENERATED AS IDENTITY.
 	Identity *Identity `shape:"omitzero"`
+	// Generated is the expression of `GENERATED ALWAYS AS (..) STORED`, or nil. GeneratedText is its SQL.
+	Generated     *SQLExpr `shape:"omitzero"`
+	GeneratedText string   `shape:"-"`
 	// TypeText is the SQL of the type. For a SERIAL, it is that of its integers.
 	TypeText string `shape:"-"`
 	// SourceTyped means that the type is descriptor.SourceColumn.PostgresType. It has no syntax.
@@ -187,9 +191,9 @@ func (*QueryStatement) statement() {}
 // DefKind returns KindTable.
 func (*CreateTable) DefKind() ident.Kind { return ident.KindTable }
 
-// References names the client and the codec.
+// References names the client and the codec. A compiled table also names its types and routines.
 func (c *CreateTable) References() []Reference {
-	return append(c.Source.references(), c.Decode.references()...)
+	return slices.Concat(c.Source.references(), c.Decode.references(), c.Compiled.references())
 }
 
 // AsKeyedTable returns def if it is a table with a key, and otherwise nil. def may be nil.
@@ -230,11 +234,14 @@ func (c *CreateTable) OtherSourceType(i int) string {
 func (*CreateView) DefKind() ident.Kind { return ident.KindView }
 
 // References returns Compiled.Uses, or nil if the view is not compiled.
-func (c *CreateView) References() (list []Reference) {
-	if c.Compiled == nil {
+func (c *CreateView) References() []Reference { return c.Compiled.references() }
+
+// references returns Uses. c may be nil.
+func (c *Compiled) references() (list []Reference) {
+	if c == nil {
 		return nil
 	}
-	for _, used := range c.Compiled.Uses {
+	for _, used := range c.Uses {
 		list = append(list, Reference{Kind: used.Kind, Name: used.Name})
 	}
 	return list

@@ -10,8 +10,10 @@ type Drop struct {
 	Node
 	Kind ident.Kind
 	Name Ident
-	// More has the further names of DROP TABLE, VIEW or INDEX.
+	// More has the further names of DROP TABLE, VIEW, INDEX or TYPE.
 	More []Ident
+	// Signature is nil unless DROP ROUTINE lists parameters.
+	Signature *Signature
 	// Cascade also drops all that depends on a table or view.
 	IfExists, Cascade bool
 	// Materialized is DROP MATERIALIZED VIEW. Database is DROP DATABASE, which also stops the domain.

@@ -77,8 +77,9 @@ type Compiled struct {
 	// Timing is set for a table. It is in none of the generated definitions, so changing it keeps state.
 	Timing TableTiming `json:"timing,omitzero"`
 
-	// Uses lists the tables, views, relays, hash maps and functions of a view, also through the views
-	// that store no rows. Shared lists the views whose stored rows it reads.
+	// Uses lists the tables, views, relays, hash maps, types and functions of a view, also through the views
+	// that store no rows. For a table, it lists the types and routines.
+	// Shared lists the views whose stored rows a view reads.
 	Uses   []Object `json:"uses,omitempty"`
 	Shared []Object `json:"shared,omitempty"`
 	// Retained lists the operators whose state a view has kept through changes of its query, and
@@ -162,6 +163,9 @@ type Layout struct {
 	// Logical has the SQL type of the fields for which the schema does not tell it, such as JSON. The key of
 	// a struct's member is that of the struct, a dot and its index.
 	Logical map[string]string `json:"logical,omitempty"`
+	// Enums has the type of the fields that hold the labels of an enum. It is set only for the inputs and the
+	// result of a query that runs once.
+	Enums map[ident.Name]ident.Name `json:"-" shape:"-"`
 	// Times has the fields that bound the event time. Lateness is the delay of the watermark in nanoseconds.
 	Times    map[ident.Name]EventTime `json:"times,omitempty"`
 	Lateness int64                    `json:"lateness,omitempty"`

@@ -5,6 +5,7 @@ package ast
 import (
 	"slices"
 
+	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
 )
 
@@ -103,6 +104,21 @@ type TypeSpelling struct {
 	// Length is the number in VARCHAR(20) or TIMESTAMP(3), if HasLength is set.
 	Length    int
 	HasLength bool
+	// Enum names the CreateType that was written. The stored type is then STRING.
+	Enum ident.Name `shape:"omitzero"`
+}
+
+// CallQualifier returns the x of a call x.f(..), or "". The parser makes x the first argument, because
+// in DuckDB's dialect it is a column. In PostgreSQL's it is a schema.
+func (e *SQLExpr) CallQualifier() string {
+	if e.Kind != SQLCall || e.Callee.Text == "" || len(e.Args) == 0 {
+		return ""
+	}
+	first := e.Args[0]
+	if first.Kind != SQLColumn || len(first.Names) != 1 || e.Callee.Span.Offset < first.Span.Offset {
+		return ""
+	}
+	return first.Names[0].Text
 }
 
 // IsDefault reports whether e is the word DEFAULT in INSERT or UPDATE.

@@ -61,7 +61,7 @@ func refer(kind ident.Kind, name Ident) Reference {
 type Create struct {
 	Node
 	Name Ident
-	// Labels is nil except in a table, view or index.
+	// Labels is nil except in a table, view, index, type or routine.
 	Labels Labels
 	// Retention is nil except in a table or view that has the clause. Like Labels, it is no part of the
 	// shape of a definition, so changing it compiles nothing again.

@@ -2,6 +2,10 @@
 
 package ast
 
+import (
+	"github.com/nervix-go/nervix/host/kernel/ident"
+)
+
 // A TableCommand is a statement of PostgreSQL's dialect that a session executes as several definitions
 // and writes. It is never stored.
 type TableCommand interface{ tableCommand() }
@@ -30,8 +34,38 @@ type RestartSequence struct {
 	Next   *int64
 }
 
-// Comment is `COMMENT ON (TABLE | VIEW | INDEX) Name IS Text`, or the same with `COLUMN Name.Column`.
+// CreateSequence is `CREATE SEQUENCE [IF NOT EXISTS] Name [AS type] [options] [OWNED BY column]`.
+type CreateSequence struct {
+	Name        Ident
+	IfNotExists bool
+	// Column has the type and the Identity.
+	Column TableColumn
+	Owner  *OwnSequence
+}
+
+// OwnSequence is `ALTER SEQUENCE Name OWNED BY Table.Column`. Table is empty for NONE.
+type OwnSequence struct {
+	Name, Table Ident
+	Column      SQLName
+}
+
+// RenameSequence is `ALTER SEQUENCE [IF EXISTS] Name RENAME TO To`.
+type RenameSequence struct {
+	Name     Ident
+	IfExists bool
+	To       SQLName
+}
+
+// DropSequence is `DROP SEQUENCE [IF EXISTS] Names [CASCADE]`.
+type DropSequence struct {
+	Names             []Ident
+	IfExists, Cascade bool
+}
+
+// Comment is `COMMENT ON (TABLE | VIEW | INDEX | TYPE | FUNCTION) Name IS Text`, or the same with `COLUMN Name.Column`.
 type Comment struct {
+	// Kind is KindType, KindRoutine, or zero for the others.
+	Kind   ident.Kind
 	Name   Ident
 	Column SQLName
 	// Text is empty for NULL.
@@ -44,6 +78,10 @@ type Maintenance struct{}
 func (*CreateTableAs) tableCommand()   {}
 func (*ChangeTable) tableCommand()     {}
 func (*RestartSequence) tableCommand() {}
+func (*CreateSequence) tableCommand()  {}
+func (*OwnSequence) tableCommand()     {}
+func (*RenameSequence) tableCommand()  {}
+func (*DropSequence) tableCommand()    {}
 func (*Comment) tableCommand()         {}
 func (*Maintenance) tableCommand()     {}
 
@@ -56,6 +94,9 @@ type TableChange struct {
 	Optional bool
 	// Text is the new name, or the SQL of the type or default. It is empty for DROP DEFAULT.
 	Text string
+	// Default is the expression of SET DEFAULT, and Identity that of AddIdentity.
+	Default  *SQLExpr
+	Identity *Identity
 	// Using is the SQL that computes the values of a new type, or empty.
 	Using string
 	// Added has the column and constraints of AddElement.
@@ -76,4 +117,8 @@ const (
 	RenameConstraint
 	SetNotNull
 	DropNotNull
+	AddIdentity
+	DropIdentity
+	// SetSequenceName has no syntax of its own; see RenameSequence.
+	SetSequenceName
 )

@@ -31,6 +31,8 @@ const (
 	inMixed      // NSPL with block comments: the rest of those statements, and others that SQL has too
 	inRetention  // SQL within NSPL: from RETENTION INTERVAL up to ON
 	inRetentionColumn
+	inRoutine    // like inQuery, from RETURNS after the parameters of a function
+	inAtomicBody // after its BEGIN ATOMIC, where the semicolon before END does not end the statement
 )
 
 // state is what After needs to know about the tokens so far.
@@ -85,7 +87,8 @@ func (t Token) IsWord(words ...string) bool {
 }
 
 func (s state) inSQL() bool {
-	return s.region == inQuery || s.region == inColumns || s.region == inRetention || s.region == inRetentionColumn
+	return s.region == inQuery || s.region == inColumns || s.region == inRetention || s.region == inRetentionColumn ||
+		s.region == inRoutine || s.region == inAtomicBody
 }
 
 func (s state) hasBlockComments() bool {
@@ -102,6 +105,12 @@ func (s state) scan(src string, offset int) Token {
 	}
 	if t.Kind == Invalid && !s.inSQL() && strings.HasPrefix(src[t.Span.Offset:], "/*") {
 		t = s.afterBlockComment(src, t)
+	}
+	if s.region == inAtomicBody && t.IsSign(";") {
+		if end := scanSQL(src, t.Span.End()); end.IsWord("END") {
+			end.Trivia = t.Trivia.Cover(end.Trivia)
+			t, s.region = end, inQuery
+		}
 	}
 	t.after = s.advance(t)
 	return t
@@ -193,6 +202,13 @@ func (s state) advanceOutsideRetention(t Token) state {
 		s.region == inAlterTable && t.IsWord("ADD", "ALTER"), s.region == inColumns && s.depth == 0 && t.IsWord("AS"),
 		s.region == afterColumns && t.IsWord("AS"):
 		s.region = inQuery
+	case (s.region == inCreate || s.region == afterAlter || s.region == afterDrop) && t.IsWord("TYPE", "SEQUENCE"),
+		(s.region == afterAlter || s.region == afterDrop) && t.IsWord("FUNCTION", "ROUTINE"):
+		s.region = inQuery
+	case s.region == afterColumns && t.IsWord("RETURNS"):
+		s.region = inRoutine
+	case s.region == inRoutine && t.IsWord("ATOMIC"):
+		s.region = inAtomicBody
 	case s.region == afterColumns && t.IsSign("("): // the earlier parentheses had labels
 		s.region, s.depth = inColumns, 1
 	case s.region == afterColumns && t.IsWord("PARALLELISM"):

@@ -3,12 +3,10 @@
 package parse
 
 import (
-	"math"
 	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
-	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/lex"
 )
@@ -32,46 +30,26 @@ func (p *parser) columnType(c *ast.TableColumn) {
 	p.tok.Text = integer
 	c.Type, c.TypeText = p.sqlElementType(), integer
 	c.Identity = &ast.Identity{Serial: true, Start: 1, Increment: 1}
+	p.identityOptions(c.Identity)
 }
 
-// identity parses GENERATED .. AS IDENTITY for a column of a type.
-func (p *parser) identity(t types.Type) *ast.Identity {
+// generated parses GENERATED .. AS IDENTITY or GENERATED ALWAYS AS (expression) STORED.
+func (p *parser) generated(c *ast.TableColumn) {
 	at := p.tok.Span
-	p.advance()
-	identity := &ast.Identity{Always: p.accept("ALWAYS"), Start: 1, Increment: 1}
-	if !identity.Always {
-		p.expect("BY DEFAULT")
+	if as := lex.After(p.src, p.peek()); !p.peek().IsWord("ALWAYS") || !lex.After(p.src, as).IsSign("(") {
+		c.Identity = p.identity()
+		p.checkIdentityType(at, c.Type)
+		return
 	}
-	if !p.skipWords("AS", "IDENTITY") {
-		p.unsupportedAt(at, "GENERATED on a column",
-			"compute the column in a view, or write `name AS expression` in a table with FROM")
+	p.expect("GENERATED ALWAYS AS")
+	p.expectSign("(")
+	start := p.tok.Span.Offset
+	c.Generated = p.sqlExpr()
+	c.GeneratedText = p.src[start:p.end]
+	p.expectSign(")")
+	if !p.skipWord("STORED") {
+		p.unsupportedAt(at, "a generated column without STORED", "add STORED, or compute the column in a view")
 	}
-	if t.Scalar != types.I16 && t.Scalar != types.I32 && t.Scalar != types.I64 {
-		p.unsupportedAt(at, "an identity of this type", "use SMALLINT, INTEGER or BIGINT")
-	}
-	for open := p.skipSign("("); open && !p.acceptSign(")"); {
-		switch {
-		case p.accept("START"):
-			p.skipWord("WITH")
-			identity.Start = p.sequenceNumber()
-		case p.accept("INCREMENT"):
-			p.skipWord("BY")
-			identity.Increment = p.sequenceNumber()
-		case p.skipWord("CACHE"):
-			p.sequenceNumber()
-		case p.skipWords("NO", "MINVALUE"), p.skipWords("NO", "MAXVALUE"), p.skipWords("NO", "CYCLE"):
-		default:
-			p.unsupported("this option of an identity", "use only START WITH and INCREMENT BY")
-		}
-	}
-	return identity
-}
-
-func (p *parser) sequenceNumber() int64 {
-	if p.tok.Kind != lex.Int || p.tok.Value == 0 || p.tok.Value > math.MaxInt64 {
-		p.unsupported("this value in a sequence", "write a positive BIGINT")
-	}
-	return int64(p.number().Value)
 }
 
 func (p *parser) addUnique(s *ast.CreateTable, u ast.Unique) {
@@ -87,17 +65,25 @@ func (p *parser) addUnique(s *ast.CreateTable, u ast.Unique) {
 func (p *parser) foreignKey(s *ast.CreateTable, at fault.Span, key ast.ForeignKey) {
 	start := p.tok.Span.Offset
 	p.expect("REFERENCES")
-	p.sqlObject(ident.KindTable)
+	key.Table = p.sqlObject(ident.KindTable).Name
 	if p.tok.IsSign("(") {
-		p.sqlNames()
+		key.Referenced = p.sqlNames()
 	}
 	// As in PostgreSQL 18, a key that is not enforced does not run its actions either.
-	for p.skipWord("ON", "DELETE", "UPDATE", "CASCADE", "RESTRICT", "NO", "ACTION", "SET", "NULL", "DEFAULT",
-		"MATCH", "FULL", "SIMPLE", "DEFERRABLE", "INITIALLY", "DEFERRED", "IMMEDIATE") {
+	var actions []string
+	for p.tok.IsWord("ON", "DELETE", "UPDATE", "CASCADE", "RESTRICT", "NO", "ACTION", "SET", "MATCH", "FULL", "SIMPLE",
+		"DEFERRABLE", "INITIALLY", "DEFERRED", "IMMEDIATE") || p.atWords("NOT", "DEFERRABLE") ||
+		p.tok.IsWord("NULL", "DEFAULT") && len(actions) > 0 && actions[len(actions)-1] == "SET" {
+		actions = append(actions, p.keyword())
+		p.advance()
 	}
-	if !p.skipWords("NOT", "ENFORCED") {
-		p.unsupportedAt(at, "a FOREIGN KEY constraint", "add NOT ENFORCED, or "+constraintHint)
+	key.Actions = strings.Join(actions, " ")
+	p.skipWords("NOT", "VALID")
+	if !p.skipWords("NOT", "ENFORCED") && !p.expandForeignKey() {
+		p.unsupportedAt(at, "a FOREIGN KEY constraint",
+			"add NOT ENFORCED; with DIALECT postgres, ALTER DATABASE name SET foreign_keys = not_enforced implies it")
 	}
+	p.skipWords("NOT", "VALID")
 	key.Text = p.src[start:p.end]
 	s.ForeignKeys = append(s.ForeignKeys, key)
 }

@@ -35,7 +35,11 @@ func parseCreate(p *parser, start int) ast.Statement {
 	head := ast.Create{IfNotExists: p.accept("IF NOT EXISTS")}
 	orReplace := !head.IfNotExists && p.accept("OR REPLACE")
 	switch {
+	case p.atRoutine():
+		return p.createRoutine(start, head, orReplace)
 	case orReplace:
+	case p.accept("TYPE"):
+		return p.createType(start, head)
 	case p.accept("DATABASE"):
 		return p.createDatabase(start, head)
 	case p.tok.IsWord("PACED") && p.peek().IsWord("DATABASE"):
@@ -51,7 +55,7 @@ func parseCreate(p *parser, start int) ast.Statement {
 	kinds := creations
 	if orReplace {
 		kinds = replaceable
-		p.advice = "only views have OR REPLACE: use ALTER or nervix apply, or DROP and CREATE in one transaction"
+		p.advice = "only views and functions in SQL have OR REPLACE: use ALTER or nervix apply, or DROP and CREATE in one transaction"
 	}
 	c := choose(p, kinds)
 	p.advice = ""

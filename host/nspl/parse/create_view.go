@@ -53,7 +53,7 @@ func (p *parser) view(materialized bool) *ast.CreateView {
 
 // withData skips WITH DATA after a materialized view.
 func (p *parser) withData() {
-	if p.atWords("WITH", "NO") {
+	if p.atWords("WITH", "NO") && !p.expandNoData() {
 		p.unsupported("WITH NO DATA", "remove it; a view is always current")
 	}
 	p.skipWords("WITH", "DATA")
@@ -265,15 +265,13 @@ func (p *parser) declaredType(c *ast.TableColumn, start int) {
 func (p *parser) columnConstraints(s *ast.CreateTable, c *ast.TableColumn) {
 	for {
 		name := p.constraintName()
+		hasValue := c.Default != nil || c.Identity != nil || c.Generated != nil
 		switch {
 		case !c.NotNull && p.accept("NOT NULL"):
 			c.NotNull = true
 		case !c.NotNull && p.skipWord("NULL"):
-		case c.Default == nil && c.Identity == nil && p.skipWord("DEFAULT"):
-			start := p.tok.Span.Offset
-			if value := p.nestedBinary(sqlLevelOther); value.Kind != ast.SQLNull {
-				c.Default, c.DefaultText = value, p.src[start:p.end]
-			}
+		case !hasValue && p.skipWord("DEFAULT"):
+			p.columnDefault(c)
 		case p.skipCall("CHECK"):
 			p.checkConstraint(s, name)
 		case !c.Sensitive && p.accept("SENSITIVE"):
@@ -282,8 +280,8 @@ func (p *parser) columnConstraints(s *ast.CreateTable, c *ast.TableColumn) {
 			s.Key, s.KeyName = []ast.SQLName{c.Name}, name
 		case p.is("COLLATE"):
 			p.collation()
-		case c.Identity == nil && c.Default == nil && p.is("GENERATED"):
-			c.Identity = p.identity(c.Type)
+		case !hasValue && p.is("GENERATED"):
+			p.generated(c)
 		case p.skipWord("UNIQUE"):
 			p.addUnique(s, ast.Unique{Name: name, Columns: []ast.SQLName{c.Name}})
 		case p.is("REFERENCES"):
@@ -296,6 +294,17 @@ func (p *parser) columnConstraints(s *ast.CreateTable, c *ast.TableColumn) {
 		default:
 			return
 		}
+	}
+}
+
+// columnDefault parses what follows DEFAULT.
+func (p *parser) columnDefault(c *ast.TableColumn) {
+	start := p.tok.Span.Offset
+	p.sql.inDefault = true
+	value := p.nestedBinary(sqlLevelOther)
+	p.sql.inDefault = false
+	if value.Kind != ast.SQLNull {
+		c.Default, c.DefaultText = value, p.src[start:p.end]
 	}
 }
 
@@ -313,6 +322,10 @@ func (p *parser) rejectWriteClauses(s *ast.CreateTable, place string) {
 	for _, column := range s.Columns {
 		if column.Default != nil {
 			p.unsupportedAt(column.Default.Span, "DEFAULT "+place, hint)
+		}
+		if column.Generated != nil {
+			p.unsupportedAt(column.Generated.Span, "GENERATED "+place,
+				"compute the column in a view, or write `name AS expression` in a table with FROM")
 		}
 		if column.Identity != nil {
 			p.unsupportedAt(column.Span, "SERIAL or IDENTITY "+place, "declare the column as BIGINT")

@@ -25,17 +25,25 @@ func parseDrop(p *parser, start int) ast.Statement {
 	}
 	s := &ast.Drop{Materialized: p.atWords("MATERIALIZED", "VIEW")}
 	p.skipMaterialized()
+	word := p.tok
 	s.Kind = choose(p, droppable)
+	if s.Kind == ident.KindFunction && p.dropsRoutine(word) {
+		s.Kind = ident.KindRoutine
+	}
 	if s.Kind == ident.KindSchema {
 		return p.dropSchema(start)
 	}
 	if s.Kind == ident.KindIndex && p.peek().Kind != lex.EOF && !p.peek().IsSign(";") {
 		p.skipWord("CONCURRENTLY")
 	}
-	s.IfExists = ast.InSchema(s.Kind) && p.acceptIfExists()
+	inSchema := ast.InSchema(s.Kind) || ast.IsInlined(s.Kind)
+	s.IfExists = inSchema && p.acceptIfExists()
 	s.Name = p.named(s.Kind)
-	if ast.InSchema(s.Kind) {
-		for p.acceptSign(",") {
+	if s.Kind == ident.KindRoutine {
+		s.Signature = p.optionalSignature()
+	}
+	if inSchema {
+		for s.Kind != ident.KindRoutine && p.acceptSign(",") {
 			p.countOperand()
 			s.More = append(s.More, p.named(s.Kind))
 		}

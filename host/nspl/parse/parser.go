@@ -23,6 +23,8 @@ type parser struct {
 	peekedAt, peeked lex.Token
 	// names is nil except for Names.
 	names *[]Name
+	// expansion is nil except for Expand.
+	expansion *expansion
 
 	// The rest belongs to the current statement.
 	offered  map[string]bool   // keywords that could have stood at some earlier place

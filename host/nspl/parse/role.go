@@ -3,6 +3,8 @@
 package parse
 
 import (
+	"strings"
+
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
@@ -305,7 +307,8 @@ func parseDefaultPrivileges(p *parser, start int) ast.Statement {
 // ownedKinds are the objects that have owners in PostgreSQL.
 var ownedKinds = map[string]ident.Kind{
 	"TABLE": ident.KindTable, "VIEW": ident.KindView, "MATERIALIZED": ident.KindView, "SCHEMA": ident.KindSchema,
-	"DATABASE": ident.KindDomain,
+	"DATABASE": ident.KindDomain, "SEQUENCE": ident.KindTable, "TYPE": ident.KindType, "FUNCTION": ident.KindRoutine,
+	"ROUTINE": ident.KindRoutine,
 }
 
 // setOwner reads `ALTER kind name OWNER TO role`. It returns nil, and consumes nothing, at any other statement.
@@ -320,10 +323,13 @@ func (p *parser) setOwner(start int) ast.Statement {
 		if t.IsWord("RENAME", "ADD", "ALTER", "DROP", "SET") { // a column may have the name owner
 			return nil
 		}
+		if t.IsSign("(") {
+			next = p.tokenAfterParentheses(t)
+		}
 		found = t.IsWord("OWNER") && next.IsWord("TO")
 		t = next
 	}
-	if !found || !p.peek().IsWord("TABLE", "VIEW", "MATERIALIZED", "SCHEMA", "DATABASE") {
+	if !found || ownedKinds[strings.ToUpper(p.peek().Text)] == ident.KindNone {
 		return nil
 	}
 
@@ -333,6 +339,9 @@ func (p *parser) setOwner(start int) ast.Statement {
 	p.advance()
 	p.acceptIfExists()
 	s.Name = p.sqlObject(s.Kind)
+	if s.Kind == ident.KindRoutine {
+		p.optionalSignature()
+	}
 	p.expect("OWNER TO")
 	s.Owner = p.sqlObject(ident.KindUser)
 	s.Node = p.from(start)

@@ -59,6 +59,10 @@ type sqlState struct {
 	inWrite bool
 	// inPlainView is set in the query of a view that is not MATERIALIZED, and so may be recursive.
 	inPlainView bool
+	// inRoutine is set in the body of a routine, and inDefault in the default of a column.
+	inRoutine, inDefault bool
+	// enums counts the types so far that name an enum.
+	enums int
 }
 
 var sqlReserved = wordSet(ast.SQLReservedWords)

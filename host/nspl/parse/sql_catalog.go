@@ -27,7 +27,8 @@ var catalogTables = strings.Fields("_pg_expandarray aclexplode pg_options_to_tab
 
 // catalogType parses one of the catalogTypes or an array such as _int4, if it is at the cursor.
 func (p *parser) catalogType() (_ types.Type, found bool) {
-	if !p.sql.interactive || p.tok.Kind != lex.Word && p.tok.Kind != lex.Backquoted {
+	namesSequence := p.sql.inDefault && p.is("REGCLASS") // a session replaces nextval('s'::regclass)
+	if !p.sql.interactive && !namesSequence || p.tok.Kind != lex.Word && p.tok.Kind != lex.Backquoted {
 		return types.Type{}, false
 	}
 	name := strings.ToUpper(p.tok.Text)

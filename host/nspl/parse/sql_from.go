@@ -151,6 +151,9 @@ func (p *parser) fromTable() *ast.FromItem {
 		p.expected.add(function, groupNone)
 	}
 	lateral := p.skipWord("LATERAL")
+	if p.is("ONLY") && lex.After(p.src, p.peek()).IsSign(".") { // without the schema, these are a table and its alias
+		p.advance()
+	}
 	if p.tok.IsWord("PG_CATALOG", "INFORMATION_SCHEMA") && lex.After(p.src, lex.After(p.src, p.peek())).IsSign("(") {
 		p.skipCatalogSchema()
 		p.skipInformationSchema()

@@ -67,7 +67,7 @@ func (p *parser) sqlPrimary() *ast.SQLExpr {
 // parameter parses $n.
 func (p *parser) parameter() *ast.SQLExpr {
 	token := p.tok
-	if !p.sql.interactive {
+	if !p.sql.interactive && !p.sql.inRoutine {
 		p.unsupported("a parameter in this statement", "write its value into the text; only queries and writes have parameters")
 	}
 	if token.Value < 1 || token.Value > MaxParameters {
@@ -156,6 +156,7 @@ func (p *parser) sqlNamed() *ast.SQLExpr {
 	case p.is("UDF") && next.IsSign("::"):
 		return p.sqlCall(start, p.userFunction())
 	case next.IsSign("("):
+		p.qualifyUse(ident.KindRoutine)
 		return p.sqlCall(start, p.anySQLName("function"))
 	}
 	return p.sqlColumn()

@@ -54,6 +54,9 @@ var spellingNames = map[string]string{
 	"JSONB": "JSONB", "CHAR": "CHAR", "CHARACTER": "CHAR", "NCHAR": "CHAR", "BPCHAR": "BPCHAR", "NAME": "NAME", "OID": "OID",
 }
 
+// bareNumeric is the type of a NUMERIC without digits, as in DuckDB.
+var bareNumeric = types.DecimalOf(18, 3)
+
 var offeredTypes = strings.Fields("BIGINT BLOB BOOLEAN DATE DECIMAL DOUBLE INTEGER REAL SMALLINT TIMESTAMP VARCHAR")
 
 func sqlScalar(word string) (types.Scalar, bool) {
@@ -131,6 +134,9 @@ func (p *parser) sqlElementType() types.Type {
 	if t, found := p.catalogType(); found {
 		return t
 	}
+	if p.atEnumType() {
+		return p.enumType()
+	}
 	p.normalizeTypeName()
 	word := p.keyword()
 	p.sql.spelling = ast.TypeSpelling{Name: spellingNames[word]}
@@ -138,7 +144,12 @@ func (p *parser) sqlElementType() types.Type {
 	case missingTypes[word] != "":
 		p.unsupported("the type "+word, missingTypes[word])
 	case p.atCompositeType(), word == "ROW":
-		return p.compositeType(p.sqlType)
+		start, enums := p.tok.Span.Offset, p.sql.enums
+		t := p.compositeType(p.sqlType)
+		if p.sql.enums > enums {
+			p.unsupportedAt(p.spanFrom(start), "an enum inside a struct or map", "use TEXT")
+		}
+		return t
 	case p.skipWord("ARRAY", "VEC"):
 		p.expectSign("<")
 		item := p.sqlType()
@@ -157,7 +168,7 @@ func (p *parser) sqlElementType() types.Type {
 	case p.skipWord("DECIMAL", "NUMERIC", "DEC"):
 		if !p.tok.IsSign("(") {
 			p.sql.typeNames = append(p.sql.typeNames, "NUMERIC")
-			return types.DecimalOf(18, 3) // as in DuckDB
+			return bareNumeric
 		}
 		return p.sqlDecimalParameters()
 	}

@@ -24,6 +24,8 @@ var statements = withKeywordStatements(append(alterations(), []choice[statementF
 	{"ALTER MATERIALIZED VIEW", statementForm{parseAlterView}},
 	{"ALTER MIRROR", statementForm{parseRefreshMirror}},
 	{"ALTER ROLE", statementForm{parseAlterRole}},
+	{"ALTER ROUTINE", statementForm{parseAlterRoutine}},
+	{"ALTER TYPE", statementForm{parseAlterType}},
 	{"ALTER USER", statementForm{parseAlterUser}},
 	{"BACKUP", statementForm{parseBackup}},
 	{"COPY", statementForm{parseCopy}},
@@ -104,8 +106,8 @@ var definedKinds = append(withNodes(
 	ident.KindDomain, ident.KindResource, ident.KindSchema, ident.KindWireJSON, ident.KindWireCSV, ident.KindWireAvro,
 	ident.KindWireCBOR,
 	ident.KindCodec, ident.KindBranch, ident.KindRelay, ident.KindClient, ident.KindVhost, ident.KindEndpoint,
-	ident.KindHashMap, ident.KindUDF, ident.KindFunction, ident.KindMirror, ident.KindTable, ident.KindView,
-	ident.KindIndex,
+	ident.KindHashMap, ident.KindUDF, ident.KindFunction, ident.KindType, ident.KindRoutine, ident.KindMirror,
+	ident.KindTable, ident.KindView, ident.KindIndex,
 ), ident.KindPlacement)
 
 // describedKinds are the kinds that DESCRIBE knows.
@@ -129,6 +131,9 @@ func nameClass(kind ident.Kind) string { return strings.ToLower(kind.String()) +
 func (p *parser) named(kind ident.Kind) ast.Ident {
 	if ast.InSchema(kind) {
 		return p.sqlObject(kind)
+	}
+	if ast.IsInlined(kind) {
+		return p.existingName(kind)
 	}
 	return p.ident(nameClass(kind))
 }

@@ -39,7 +39,11 @@ func (p *parser) tableCommand() ast.TableCommand {
 	case p.skipWords("ALTER", "TABLE"):
 		return p.changeTable()
 	case p.skipWords("ALTER", "SEQUENCE"):
-		return p.restartSequence(p.sqlObject(ident.KindTable), ast.SQLName{})
+		return p.alterSequence()
+	case p.skipWords("CREATE", "SEQUENCE"):
+		return p.createSequence()
+	case p.skipWords("DROP", "SEQUENCE"):
+		return p.dropSequence()
 	case p.skipWords("COMMENT", "ON"):
 		return p.comment()
 	case p.skipWord("VACUUM", "ANALYZE"):
@@ -55,23 +59,34 @@ func (p *parser) comment() ast.TableCommand {
 	case p.skipWord("TABLE", "VIEW", "INDEX"), p.skipWords("MATERIALIZED", "VIEW"):
 		s.Name = p.sqlObject(ident.KindTable)
 	case p.skipWord("COLUMN"):
-		s.Column = p.anySQLName(ClassTable)
-		s.Name.Span = s.Column.Span
-		p.expectSign(".")
-		var qualifiers []string
-		for more := true; more; more = p.acceptSign(".") {
-			qualifiers = append(qualifiers, s.Column.Text)
-			s.Column = p.anySQLName(ClassColumn)
-		}
-		s.Name.Name = ident.Name(strings.ToLower(strings.Join(qualifiers, ".")))
+		s.Name, s.Column = p.qualifiedColumn()
+	case p.skipWord("TYPE"):
+		s.Kind, s.Name = ident.KindType, p.existingName(ident.KindType)
+	case p.skipWord("FUNCTION", "ROUTINE"):
+		s.Kind, s.Name = ident.KindRoutine, p.existingName(ident.KindRoutine)
+		p.optionalSignature()
 	default:
-		p.unsupported("a comment on this kind of object", "comment on a table, view, column or index")
+		p.unsupported("a comment on this kind of object", "comment on a table, view, column, index, type or function")
 	}
 	p.expect("IS")
 	if !p.accept("NULL") {
 		s.Text = p.text().Value
 	}
 	return s
+}
+
+// qualifiedColumn parses `[schema.]table.column`.
+func (p *parser) qualifiedColumn() (table ast.Ident, column ast.SQLName) {
+	column = p.anySQLName(ClassTable)
+	table.Span = column.Span
+	p.expectSign(".")
+	var qualifiers []string
+	for more := true; more; more = p.acceptSign(".") {
+		qualifiers = append(qualifiers, column.Text)
+		column = p.anySQLName(ClassColumn)
+	}
+	table.Name = ident.Name(strings.ToLower(strings.Join(qualifiers, ".")))
+	return table, column
 }
 
 func (p *parser) createTableAs(start int) ast.TableCommand {
@@ -191,7 +206,17 @@ func (p *parser) columnChange(c *ast.TableChange) {
 		p.expect("NULL")
 		c.Action = ast.DropNotNull
 	case p.skipWords("SET", "DEFAULT"):
-		c.Action, c.Text = ast.SetColumnDefault, p.sqlExprText()
+		start := p.tok.Span.Offset
+		p.sql.inDefault = true
+		c.Default = p.sqlExpr()
+		p.sql.inDefault = false
+		c.Action, c.Text = ast.SetColumnDefault, p.src[start:p.end]
+	case p.atWords("ADD", "GENERATED"):
+		p.advance()
+		c.Action, c.Identity = ast.AddIdentity, p.identity()
+	case p.skipWords("DROP", "IDENTITY"):
+		c.Action = ast.DropIdentity
+		p.acceptIfExists()
 	case p.skipWords("DROP", "DEFAULT"):
 		c.Action = ast.SetColumnDefault
 	case p.skipWords("SET", "DATA"), p.is("TYPE"):
@@ -203,7 +228,7 @@ func (p *parser) columnChange(c *ast.TableChange) {
 			c.Using = p.sqlExprText()
 		}
 	default:
-		p.unsupported("this change of a column", "change its TYPE, DEFAULT or NOT NULL")
+		p.unsupported("this change of a column", "change its TYPE, DEFAULT, NOT NULL or IDENTITY")
 	}
 }
 

@@ -63,6 +63,8 @@ func simpleValue(value any) string {
 		return labelList(v)
 	case ast.Retention:
 		return Retention(v.OrNil())
+	case ast.AddedValue:
+		return addedValue(v)
 	case ast.AddedColumn:
 		return v.Text.Value
 	case ast.Redefinition:

@@ -75,6 +75,9 @@ func drop(s *ast.Drop) string {
 		names = append(names, objectName(s.Kind, n))
 	}
 	line += ifExists(s.IfExists) + " " + strings.Join(names, ", ")
+	if s.Signature != nil {
+		line += " " + s.Signature.Text
+	}
 	if s.Cascade {
 		line += " CASCADE"
 	}

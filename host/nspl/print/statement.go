@@ -51,6 +51,10 @@ func write(stmt ast.Statement, p *printer) string {
 		p.createUDF(s)
 	case *ast.CreateFunction:
 		p.createFunction(s)
+	case *ast.CreateType:
+		p.createType(s)
+	case *ast.CreateRoutine:
+		p.createRoutine(s)
 	case *ast.CreateTable:
 		p.createTable(s)
 	case *ast.CreateView:

@@ -65,12 +65,18 @@ func tableColumn(c ast.TableColumn) string {
 	case identity == nil:
 	case identity.Serial:
 		text = serialNames[c.Type.Scalar]
+		if *identity != (ast.Identity{Serial: true, Start: 1, Increment: 1}) {
+			text += identityOptions(identity)
+		}
 	default:
 		when := "BY DEFAULT"
 		if identity.Always {
 			when = "ALWAYS"
 		}
-		text += fmt.Sprintf(" GENERATED %s AS IDENTITY (START WITH %d INCREMENT BY %d)", when, identity.Start, identity.Increment)
+		text += " GENERATED " + when + " AS IDENTITY" + identityOptions(identity)
+	}
+	if c.GeneratedText != "" {
+		text += " GENERATED ALWAYS AS (" + c.GeneratedText + ") STORED"
 	}
 	if c.NotNull {
 		text += " NOT NULL"
@@ -82,4 +88,12 @@ func tableColumn(c ast.TableColumn) string {
 		text += " DEFAULT " + c.DefaultText
 	}
 	return SQLName(c.Name.Text) + " " + text
+}
+
+func identityOptions(identity *ast.Identity) string {
+	var name string
+	if identity.Name != "" {
+		name = "SEQUENCE NAME " + SQLName(identity.Name) + " "
+	}
+	return fmt.Sprintf(" (%sSTART WITH %d INCREMENT BY %d)", name, identity.Start, identity.Increment)
 }

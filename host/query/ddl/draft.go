@@ -54,7 +54,7 @@ func NewDraft(d *registry.Domain, graph *model.Graph) *Draft {
 func (d *Draft) Committed() *model.Graph { return d.committed }
 
 // Complete reports whether the draft has the effect of all statements. That needs them to be valid
-// together, and to concern only schemas, writable tables, views and indexes.
+// together, and to concern only schemas, writable tables, views, indexes, types and routines.
 func (d *Draft) Complete() bool { return len(d.pending) == 0 }
 
 // Apply adds statements that the control plane has queued.
@@ -111,14 +111,14 @@ func continues(former, def ast.Definition) bool {
 // needsNode reports whether a statement has an effect that only its commit can provide.
 func needsNode(stmt ast.Statement) bool {
 	switch stmt := stmt.(type) {
-	case *ast.CreateView, *ast.CreateIndex, *ast.CreateSchema, *ast.GrantPrivileges:
+	case *ast.CreateView, *ast.CreateIndex, *ast.CreateSchema, *ast.GrantPrivileges, *ast.CreateType, *ast.CreateRoutine:
 		return false
 	case *ast.CreateTable:
 		return !stmt.Writable
 	case *ast.Alter:
-		return !ast.InSchema(stmt.Kind)
+		return !ast.InSchema(stmt.Kind) && !ast.IsInlined(stmt.Kind)
 	case *ast.Drop:
-		return !ast.InSchema(stmt.Kind) && stmt.Kind != ident.KindSchema
+		return !ast.InSchema(stmt.Kind) && !ast.IsInlined(stmt.Kind) && stmt.Kind != ident.KindSchema
 	}
 	return true
 }

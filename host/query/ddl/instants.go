@@ -28,13 +28,13 @@ func WithFixedInstants(text, zone string) string {
 	for _, check := range table.Checks {
 		f.visit(check.Condition, false)
 	}
-	return applyEdits(text, f.edits)
+	return parse.ApplyEdits(text, f.edits)
 }
 
 type instantFixer struct {
 	table *ast.CreateTable
 	zone  string
-	edits []edit
+	edits []parse.Edit
 }
 
 // visit finds the literals in e. expected means that its context converts it to timestamptz.
@@ -44,7 +44,7 @@ func (f *instantFixer) visit(e *ast.SQLExpr, expected bool) {
 		// A literal that has a zone means the same in any other.
 		utc, err := pgfunc.Normalize(e.Text, "timestamptz", f.zone)
 		if elsewhere, _ := pgfunc.Normalize(e.Text, "timestamptz", "+00:01"); err == nil && elsewhere != utc {
-			f.edits = append(f.edits, edit{e.Span, "'" + utc + "+00'"})
+			f.edits = append(f.edits, parse.Edit{Span: e.Span, Text: "'" + utc + "+00'"})
 		}
 	case e.Kind == ast.SQLCast:
 		expected = f.isInstant(e)

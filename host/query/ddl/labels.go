@@ -116,7 +116,7 @@ func (q *qualifier) label(def ast.Definition, name ident.Name) {
 		named.Name.Name, named.Labels = name, labels
 		labels = labels.With(q.freePartNames(&named))
 	}
-	q.edits = append(q.edits, edit{fault.Span{Offset: head.Name.Span.End()}, print.LabelsClause(labels)})
+	q.edits = append(q.edits, parse.Edit{Span: fault.Span{Offset: head.Name.Span.End()}, Text: print.LabelsClause(labels)})
 }
 
 // relabel adds an operation before RENAME TO, which records the new spelling and keeps the derived names.
@@ -126,12 +126,17 @@ func (q *qualifier) relabel(def ast.Definition, rename ast.AlterOp) {
 		maps.Copy(changes, table.DerivedNames())
 	}
 	if def != nil && !maps.Equal(def.Head().Labels.With(changes), def.Head().Labels) {
-		q.edits = append(q.edits, edit{fault.Span{Offset: rename.Span.Offset}, " SET" + print.LabelsClause(changes) + ", "})
+		operation := " SET" + print.LabelsClause(changes) + ", "
+		q.edits = append(q.edits, parse.Edit{Span: fault.Span{Offset: rename.Span.Offset}, Text: operation})
 	}
 }
 
 // Comment returns the statement that stores a comment.
 func (n Names) Comment(c *ast.Comment) (*ast.Alter, error) {
+	if ast.IsInlined(c.Kind) {
+		ops := []ast.AlterOp{{Verb: ast.SetLabels, Value: ast.Labels{ast.LabelComment: c.Text}}}
+		return &ast.Alter{Kind: c.Kind, Name: c.Name, Ops: ops}, nil
+	}
 	def, key := n.object(n.Find(string(c.Name.Name))), ast.LabelComment
 	if def == nil {
 		return nil, UnknownRelation(string(c.Name.Name), c.Name.Span)

@@ -4,13 +4,13 @@ package ddl
 
 import (
 	"cmp"
-	"slices"
 	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/nspl/parse"
 	"github.com/nervix-go/nervix/host/nspl/print"
 	"github.com/nervix-go/nervix/host/query"
 )
@@ -209,7 +209,7 @@ func (n Names) Qualify(stmt ast.Statement, text string, temporary bool) (string,
 			}
 		}
 	}
-	return applyEdits(text, q.edits), q.err
+	return parse.ApplyEdits(text, q.edits), q.err
 }
 
 // QualifyReport is Qualify for a report about a table, view or index. It leaves a name that Find cannot resolve.
@@ -230,14 +230,14 @@ func (n Names) QualifyReport(stmt ast.Statement, text string) string {
 	if !ast.InSchema(kind) || !n.exists(q.find(subject)) {
 		return text
 	}
-	return applyEdits(text, q.edits)
+	return parse.ApplyEdits(text, q.edits)
 }
 
 // qualifier collects the edits and the first error of Names.Qualify.
 type qualifier struct {
 	Names
 	text  string
-	edits []edit
+	edits []parse.Edit
 	err   error
 }
 
@@ -261,7 +261,7 @@ func (q *qualifier) input(item *ast.FromItem, hidden bool) {
 	if spelling := ast.LastPart(item.Name.Text); strings.ToLower(spelling) == bare {
 		bare = spelling // by which the query qualifies columns
 	}
-	q.edits = append(q.edits, edit{item.Name.Span, print.SQLName(namespace) + "." + print.SQLName(bare)})
+	q.edits = append(q.edits, parse.Edit{Span: item.Name.Span, Text: print.SQLName(namespace) + "." + print.SQLName(bare)})
 }
 
 // findExact is find for the object that a statement changes.
@@ -286,22 +286,27 @@ func (q *qualifier) replace(written ast.Ident, name ident.Name, err error) {
 	q.err = cmp.Or(q.err, err)
 	if written.Name != "" && name != written.Name && name != ast.NameIn(q.Catalog.Domain, written.Name) {
 		namespace, bare := q.Catalog.SplitName(name)
-		q.edits = append(q.edits, edit{written.Span, print.SQLName(namespace) + "." + print.SQLName(bare)})
+		q.edits = append(q.edits, parse.Edit{Span: written.Span, Text: print.SQLName(namespace) + "." + print.SQLName(bare)})
 	}
 }
 
-// An edit replaces a part of a text.
-type edit struct {
-	span fault.Span
-	text string
+// QualifiedName returns the name of a type or routine with its schema, as a statement can write it.
+func QualifiedName(name ident.Name) string {
+	namespace, bare, hasSchema := strings.Cut(string(name), ".")
+	if !hasSchema {
+		namespace, bare = ast.PublicSchema, namespace
+	}
+	return print.SQLName(namespace) + "." + print.SQLName(bare)
 }
 
-func applyEdits(text string, edits []edit) string {
-	slices.SortFunc(edits, func(a, b edit) int { return b.span.Offset - a.span.Offset })
-	for _, e := range slices.Compact(edits) {
-		text = text[:e.span.Offset] + e.text + text[e.span.End():]
+// SchemaOf returns the first namespace of the path that has a type or routine with a name, or "".
+func (n Names) SchemaOf(kind ident.Kind, name string) string {
+	for _, namespace := range n.Path() {
+		if n.Catalog.Find(ident.Ref{Kind: kind, Name: ast.InNamespace(namespace, name)}) != nil {
+			return namespace
+		}
 	}
-	return text
+	return ""
 }
 
 // Quote returns the name of an object as a statement can write it.

@@ -4,8 +4,10 @@ package ddl
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model/astutil"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
@@ -74,4 +76,40 @@ func (d *Draft) upstream(def ast.Definition) map[ident.Name]bool {
 		}
 	}
 	return names
+}
+
+// Redefined returns the types and routines for which the compiler, which sees only committed ones, would give a wrong
+// result. Added values do not count: as in PostgreSQL, they can be used after the commit.
+func (d *Draft) Redefined() (names []ident.Name) {
+	if d.created == nil { // no statement has been applied
+		return nil
+	}
+	for _, kind := range []ident.Kind{ident.KindType, ident.KindRoutine} {
+		for def := range d.Catalog.OfKind(kind) {
+			old := d.committed.Catalog().Find(d.Catalog.Ref(def))
+			if old == nil || old != def && !astutil.Equivalent(old, def) && !onlyAddsValues(old, def) {
+				names = append(names, def.DefName())
+			}
+		}
+	}
+	return names
+}
+
+func onlyAddsValues(before, after ast.Definition) bool {
+	old, ok := before.(*ast.CreateType)
+	if !ok {
+		return false
+	}
+	isNew := func(value string) bool { return !slices.Contains(old.Values, value) }
+	return slices.Equal(old.Values, slices.DeleteFunc(slices.Clone(after.(*ast.CreateType).Values), isNew))
+}
+
+// usesRedefined reports whether a relation, which may be nil, depends on a result of Redefined.
+func (d *Draft) usesRedefined(relation ast.Definition) bool {
+	redefined := d.Redefined()
+	if relation == nil || redefined == nil {
+		return false
+	}
+	used := d.upstream(relation)
+	return slices.ContainsFunc(redefined, func(name ident.Name) bool { return used[name] })
 }

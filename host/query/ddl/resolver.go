@@ -203,7 +203,7 @@ func (r *Resolver) Bind(mentions []Mention) (bindings Bindings, _ error) {
 		if !r.Postgres { // DuckDB has further qualifiers, such as main
 			name = r.Draft.Catalog.InputName(&ast.FromItem{Name: written})
 		}
-		if r.Draft.awaitsCommit(name) {
+		if r.Draft.awaitsCommit(name) || r.Draft.usesRedefined(r.Draft.Catalog.Relation(name)) {
 			return nil, ErrUncommitted
 		}
 		if r.Draft.Catalog.InputKind(name) == ident.KindNone {

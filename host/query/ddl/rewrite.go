@@ -39,6 +39,8 @@ type Rewrite struct {
 	rowsBefore string
 	// satisfied has the conditions of the checks that the rows are known to pass.
 	satisfied []*ast.SQLExpr
+	// adoptions has the sequences of CREATE SEQUENCE that columns take over.
+	adoptions []Adoption
 	// changed is set once a change has had an effect, and needsCopy once one cannot be made in place.
 	changed, needsCopy bool
 }
@@ -49,6 +51,8 @@ type origin struct {
 	value string
 	// column is the position in the source, and previous that in the table of the draft. Either may be -1.
 	column, previous int
+	// restarts means that the identity of the column, if any, is not that of the source.
+	restarts bool
 	// mayBeNull is false if all values are known to be present.
 	mayBeNull bool
 	// fill is the default of a new column, or nil. encoded is its value, once SetFill has been called.
@@ -129,7 +133,7 @@ func (r *Rewrite) Table() *ast.CreateTable {
 func (r *Rewrite) Copy(staged ident.Name) string {
 	var columns, values []string
 	for i, o := range r.origins {
-		if o.value != "" {
+		if o.value != "" && r.table.Columns[i].GeneratedText == "" {
 			columns = append(columns, print.SQLName(r.table.Columns[i].Name.Text))
 			values = append(values, o.value)
 		}
@@ -141,7 +145,8 @@ func (r *Rewrite) Copy(staged ident.Name) string {
 // Sequences yields the new and the old position of each identity column that the source has too.
 func (r *Rewrite) Sequences(yield func(column, sourceColumn int) bool) {
 	for i, o := range r.origins {
-		if r.table.Columns[i].Identity != nil && o.column >= 0 && !yield(i, o.column) {
+		continues := o.column >= 0 && !o.restarts && r.Source.Columns[o.column].Identity != nil
+		if r.table.Columns[i].Identity != nil && continues && !yield(i, o.column) {
 			return
 		}
 	}
@@ -152,6 +157,9 @@ func (r *Rewrite) Swap(staged ident.Name) []string {
 	statements := []string{"DROP TABLE " + Quote(r.table.DefName()), Rename(staged, r.table.DefName())}
 	for _, index := range r.indexes {
 		statements = append(statements, print.Statement(index))
+	}
+	for _, a := range r.adoptions {
+		statements = append(statements, "DROP TABLE "+Quote(a.name))
 	}
 	return statements
 }
@@ -182,7 +190,12 @@ func (r *Rewrite) Apply(c ast.TableChange) error {
 
 func (r *Rewrite) changeColumn(i int, c ast.TableChange) error {
 	column := &r.table.Columns[i]
+	if err := r.checkGenerated(i, c); err != nil {
+		return err
+	}
 	switch c.Action {
+	case ast.AddIdentity, ast.DropIdentity, ast.SetSequenceName:
+		return r.changeIdentity(i, c)
 	case ast.DropColumn:
 		return r.dropColumn(i, c.Name.Span)
 	case ast.RenameColumn:
@@ -224,7 +237,8 @@ func (r *Rewrite) add(added *ast.CreateTable, optional bool) error {
 			o.value = cmp.Or(column.DefaultText, "NULL")
 		}
 		t.Columns, r.origins = append(t.Columns, column), append(r.origins, o)
-		r.needsCopy = r.needsCopy || column.Identity != nil || column.Default != nil && !isConstant(column.Default)
+		r.needsCopy = r.needsCopy || column.Identity != nil || column.Generated != nil ||
+			column.Default != nil && !isConstant(column.Default)
 	}
 	r.needsCopy = r.needsCopy || len(added.Key) > 0 || len(added.Uniques) > 0
 	if len(added.Key) > 0 {
@@ -266,7 +280,10 @@ func (r *Rewrite) usesSpelling(name string) bool {
 		names = append(names, u.Columns...)
 	}
 	for _, check := range r.table.Checks {
-		names = append(names, checkedColumns(check)...)
+		names = append(names, columnsIn(check.Text)...)
+	}
+	for _, column := range r.table.Columns {
+		names = append(names, columnsIn(column.GeneratedText)...)
 	}
 	for _, key := range r.table.ForeignKeys {
 		names = append(names, key.Columns...)
@@ -392,7 +409,7 @@ func (r *Rewrite) dropColumn(i int, span fault.Span) error {
 		r.dropKey()
 	}
 	t.Uniques = slices.DeleteFunc(t.Uniques, func(u ast.Unique) bool { return r.mentions(u.Columns, i) })
-	t.Checks = slices.DeleteFunc(t.Checks, func(c ast.Check) bool { return r.mentions(checkedColumns(c), i) })
+	t.Checks = slices.DeleteFunc(t.Checks, func(c ast.Check) bool { return r.mentions(columnsIn(c.Text), i) })
 	t.ForeignKeys = slices.DeleteFunc(t.ForeignKeys, func(k ast.ForeignKey) bool { return r.mentions(k.Columns, i) })
 	t.Labels = t.Labels.With(ast.Labels{ast.LabelColumnComment + t.Columns[i].Name.Text: ""})
 	r.indexes = slices.DeleteFunc(r.indexes, func(index *ast.CreateIndex) bool { return r.mentions(index.Columns, i) })
@@ -406,11 +423,11 @@ func (r *Rewrite) renameColumn(i int, to ast.SQLName) error {
 	if r.hasExactColumn(to.Text) || r.usesSpelling(to.Text) && t.ColumnIndex(to.Text) != i {
 		return errDuplicateColumn(to)
 	}
-	rename := func(names []ast.SQLName) (edits []edit) {
+	rename := func(names []ast.SQLName) (edits []parse.Edit) {
 		for n, name := range names {
 			if t.ColumnIndex(name.Text) == i {
 				names[n].Text = to.Text
-				edits = append(edits, edit{name.Span, print.SQLName(to.Text)})
+				edits = append(edits, parse.Edit{Span: name.Span, Text: print.SQLName(to.Text)})
 			}
 		}
 		return edits
@@ -441,19 +458,11 @@ func (r *Rewrite) renameColumn(i int, to ast.SQLName) error {
 		rename(u.Columns)
 	}
 	for n, check := range t.Checks {
-		t.Checks[n].Text = applyEdits(check.Text, rename(checkedColumns(check)))
+		t.Checks[n].Text = parse.ApplyEdits(check.Text, rename(columnsIn(check.Text)))
+	}
+	for n, column := range t.Columns {
+		t.Columns[n].GeneratedText = parse.ApplyEdits(column.GeneratedText, rename(columnsIn(column.GeneratedText)))
 	}
 	t.Columns[i].Name = to
 	return nil
-}
-
-// checkedColumns returns the columns in the Text of a constraint, with their positions in that.
-func checkedColumns(check ast.Check) []ast.SQLName {
-	const head = "CREATE TABLE t (CHECK ("
-	stmt, _ := parse.Statement(head + check.Text + "))") // the text was parsed in such a place before
-	names := stmt.(*ast.CreateTable).Checks[0].Columns()
-	for i := range names {
-		names[i].Span.Offset -= len(head)
-	}
-	return names
 }

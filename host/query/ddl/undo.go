@@ -55,7 +55,7 @@ func (o *Object) exists() bool { return o != nil && !o.IsDropped }
 
 // quoted returns the kind and the name for a statement.
 func (o *Object) quoted() string {
-	if kind := o.Definition.DefKind(); ast.InSchema(kind) {
+	if kind := o.Definition.DefKind(); ast.InSchema(kind) || ast.IsInlined(kind) {
 		return kind.String() + " " + Quote(o.Name)
 	}
 	return o.String()
@@ -304,7 +304,7 @@ func (u *Undo) isRecomputable(def ast.Definition) bool {
 				isOtherRelation && ast.AsKeyedTable(input) == nil && !u.isRecomputable(input)
 		}
 		return !ast.IsLetters(def) && !slices.ContainsFunc(def.References(), lacksRows)
-	case *ast.CreateIndex, *ast.CreateSchema, *ast.CreateCodec:
+	case *ast.CreateIndex, *ast.CreateSchema, *ast.CreateCodec, *ast.CreateType, *ast.CreateRoutine:
 		return true
 	}
 	return false

@@ -343,6 +343,7 @@ func (p *Plan) describe(parameters []sqlapi.Parameter, r request) {
 		p.columns = append(p.columns, query.Column{
 			Name: c.Name, Type: c.Type, OID: oid, Sensitive: c.Sensitive, Origin: c.Origin,
 			Padded: p.compiled.Layout.Logical[string(sqlapi.ResultField(i))] == "padded",
+			Enum:   p.compiled.Layout.Enums[sqlapi.ResultField(i)],
 		})
 		fields = append(fields, types.Field{
 			Name: sqlapi.ResultField(i), ExternalName: c.Name, Type: c.Type, Optional: true, Sensitive: c.Sensitive,

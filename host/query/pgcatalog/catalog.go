@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/nervix-go/nervix/host/expr/pgfunc"
+	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
@@ -59,7 +60,7 @@ type objectKey struct {
 	schema, name string
 }
 
-// An object is anything with an OID, except for a type.
+// An object is anything with an OID, except for a built-in type.
 type object struct {
 	objectKey
 	oid int64
@@ -73,6 +74,11 @@ type object struct {
 	labels          ast.Labels
 	// condition is set for a CHECK.
 	condition string
+	// reference is set for a foreign key. hasForeignKeys is set for the tables on both sides.
+	reference      *reference
+	hasForeignKeys bool
+	// typ is set for an enum and its array.
+	typ *pgType
 	// relation is set for the tables and views of users.
 	relation *Relation
 	function *Function
@@ -85,6 +91,7 @@ type attribute struct {
 	modifier   int64
 	notNull    bool
 	defaultSQL string
+	generated  bool
 	// identity and sequence are set for a SERIAL or identity column of a table.
 	identity *ast.Identity
 	sequence *object
@@ -100,6 +107,9 @@ type catalog struct {
 	byKind map[objectKind][]*object
 	byKey  map[objectKey]*object
 	byOID  map[int64]*object
+	// enums is by the names of the definitions, and tables by the lower-case names with their schemas.
+	enums  map[ident.Name]*pgType
+	tables map[string]*object
 }
 
 // catalog loads the definitions on first use.
@@ -196,25 +206,35 @@ func (c *catalog) addUserObjects() {
 	for _, role := range c.Roles {
 		c.add(roleObject, "", role.Name, 0).role = role
 	}
+	c.addEnums()
 	for _, f := range c.Functions {
 		c.add(languageObject, "", f.Language, 0)
-		c.add(functionObject, publicSchema, f.Name, 0).function = &f
+		schema, name := c.splitName(f.Name)
+		o := c.add(functionObject, schema, name, 0)
+		o.function = &f
+		if f.Routine != nil {
+			o.labels = f.Routine.Labels
+		}
 	}
+	c.tables = map[string]*object{}
 	tables := mapSlice(c.Relations, func(r Relation) *object {
 		schema, name := c.splitName(r.Name)
 		o := c.add(classObject, schema, name, int64(TableOID(strings.ToLower(r.Name))))
 		o.relkind, o.relation, o.labels = string(r.Kind), &r, r.Labels
 		for i, column := range r.Columns {
 			o.attributes = append(o.attributes, attribute{
-				field: field{column.Name, column.pgType()}, defaultSQL: column.Default,
+				field: field{column.Name, c.typeOf(column)}, defaultSQL: column.Default, generated: column.Generated,
 				modifier: int64(column.typeModifier()),
 				notNull:  column.NotNull, position: int64(i + 1),
 			})
 		}
+		if r.Kind == Table {
+			c.tables[strings.ToLower(schema+"."+name)] = o
+		}
 		return o
 	})
 	for _, table := range tables {
-		if table.relation.Kind != Table {
+		if table.relation.Kind == View || table.relation.Kind == MaterializedView {
 			c.add(ruleObject, table.schema, table.name, 0).parent = table
 		}
 		for _, index := range table.relation.Indexes {
@@ -229,6 +249,7 @@ func (c *catalog) addUserObjects() {
 		}
 		c.addSequences(table)
 		c.addChecks(table)
+		c.addForeignKeys(table)
 	}
 }
 

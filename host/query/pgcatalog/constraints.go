@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 )
 
@@ -27,6 +28,8 @@ func (o *object) constraintType() string {
 	switch {
 	case o.condition != "":
 		return "CHECK"
+	case o.reference != nil:
+		return "FOREIGN KEY"
 	case o.parent.primary:
 		return "PRIMARY KEY"
 	}
@@ -40,9 +43,14 @@ func constraintRows(c *catalog, emit func(columns)) {
 			"contype":     strings.ToLower(o.constraintType()[:1]),
 			"confupdtype": " ", "confdeltype": " ", "confmatchtype": " ",
 		}
-		if o.condition == "" {
+		switch to := o.reference; {
+		case to != nil:
+			r["conkey"], r["confkey"] = listOf(o.attributes, attributePosition), listOf(to.attributes, attributePosition)
+			r["confrelid"], r["confupdtype"], r["confdeltype"] = to.table.oid, to.action("UPDATE"), to.action("DELETE")
+			r["confmatchtype"], r["convalidated"] = "s", false
+		case o.condition == "":
 			r["conindid"], r["conkey"] = o.parent.oid, listOf(o.attributes, attributePosition)
-		} else {
+		default:
 			r["conbin"], r["connoinherit"] = o.condition, false
 		}
 		emit(r)
@@ -56,7 +64,10 @@ func (c *catalog) addSequences(table *object) {
 			continue
 		}
 		a := &table.attributes[i]
-		a.sequence, a.identity = c.addPart(table, column.Sequence, sequenceRelkind), column.Identity
+		a.sequence, a.identity = table, column.Identity
+		if table.relkind != sequenceRelkind {
+			a.sequence = c.addPart(table, column.Sequence, sequenceRelkind)
+		}
 	}
 }
 
@@ -91,7 +102,11 @@ func (c *catalog) identityColumns(yield func(attribute) bool) {
 }
 
 func sequenceRows(c *catalog, emit func(columns)) {
-	for a := range c.identityColumns {
+	sequences := slices.Collect(c.identityColumns)
+	for _, o := range c.classes(sequenceRelkind) {
+		sequences = append(sequences, o.attributes...) // only one of CREATE SEQUENCE has any
+	}
+	for _, a := range sequences {
 		emit(columns{
 			"seqrelid": a.sequence.oid, "seqtypid": a.typ.oid, "seqstart": a.identity.Start, "seqincrement": a.identity.Increment,
 			"seqmin": 1, "seqmax": int64(math.MaxInt64) >> (64 - 8*a.typ.length), "seqcache": 1,

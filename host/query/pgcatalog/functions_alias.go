@@ -96,7 +96,6 @@ func (x *Reader) findObject(text string, kind objectKind) int64 {
 		if t := findType(text); t != nil {
 			return t.oid
 		}
-		return 0
 	}
 	c := x.catalog()
 	switch parts := splitQualified(text); {
@@ -121,7 +120,7 @@ func (x *Reader) mustFindObject(text string, kind objectKind) int64 {
 
 // objectName returns the text of a value of an alias type.
 func (x *Reader) objectName(oid int64, kind objectKind) string {
-	if t := typesByOID[oid]; t != nil && kind == typeObject {
+	if t := x.typeWithOID(oid); t != nil && kind == typeObject {
 		return t.sqlName
 	}
 	switch o := x.catalog().byOID[oid]; {

@@ -92,7 +92,7 @@ func addObjectFunctions(t *functionTable) {
 		}
 		return fmt.Sprintf("unknown (OID=%d)", c.int(0))
 	})
-	for _, kind := range strings.Fields("type collation conversion opclass operator opfamily statistics_obj") {
+	for _, kind := range strings.Fields("collation conversion opclass operator opfamily statistics_obj") {
 		t.add("pg_"+kind+"_is_visible(oid) bool", always(true))
 	}
 
@@ -107,6 +107,10 @@ func addObjectFunctions(t *functionTable) {
 	}
 	visible := func(c *call, o *object) value { return c.catalog().isVisible(o) }
 	ofObject("pg_table_is_visible(oid) bool", classObject, visible)
+	t.add("pg_type_is_visible(oid) bool", func(c *call) value {
+		o := c.catalog().byOID[c.int(0)]
+		return o == nil || o.kind != typeObject || c.catalog().isVisible(o)
+	})
 	ofObject("pg_function_is_visible(oid) bool", functionObject, visible)
 	ofObject("pg_get_viewdef(regclass, any?) text", classObject, func(c *call, o *object) value {
 		return c.catalog().viewDefinition(o)
@@ -116,7 +120,10 @@ func addObjectFunctions(t *functionTable) {
 	})
 	t.add("pg_get_serial_sequence(text, text) text", serialSequence)
 	t.add("pg_get_expr(text, oid, bool?) text", func(c *call) value { return c.args[0] })
-	ofObject("pg_get_constraintdef(oid, bool?) text", constraintObject, func(_ *call, o *object) value {
+	ofObject("pg_get_constraintdef(oid, bool?) text", constraintObject, func(c *call, o *object) value {
+		if o.reference != nil {
+			return c.catalog().foreignKeyDefinition(o)
+		}
 		return o.constraintType() + " (" + cmp.Or(o.condition, o.columnList()) + ")"
 	})
 	ofObject("pg_get_indexdef(oid, int4?, bool?) text", classObject, func(c *call, o *object) value {
@@ -130,13 +137,15 @@ func addObjectFunctions(t *functionTable) {
 		}
 		return ""
 	})
-	ofObject("pg_get_function_arguments|pg_get_function_identity_arguments(oid) text", functionObject,
-		func(_ *call, o *object) value { return declareColumns(o.function.Parameters) })
-	ofObject("pg_get_function_result(oid) text", functionObject, func(_ *call, o *object) value {
+	ofObject("pg_get_function_arguments(oid) text", functionObject,
+		func(c *call, o *object) value { return c.catalog().declareColumns(o.function.Parameters, true) })
+	ofObject("pg_get_function_identity_arguments(oid) text", functionObject,
+		func(c *call, o *object) value { return c.catalog().declareColumns(o.function.Parameters, false) })
+	ofObject("pg_get_function_result(oid) text", functionObject, func(c *call, o *object) value {
 		if o.function.ReturnsTable {
-			return "TABLE(" + declareColumns(o.function.Results) + ")"
+			return "TABLE(" + c.catalog().declareColumns(o.function.Results, false) + ")"
 		}
-		return o.function.resultType().sqlName
+		return c.catalog().resultType(o.function).sqlName
 	})
 }
 
@@ -145,7 +154,7 @@ func formatType(c *call) value {
 	if c.args[1] == nil {
 		modifier = -1
 	}
-	switch t := typesByOID[c.int(0)]; {
+	switch t := c.typeWithOID(c.int(0)); {
 	case t != nil:
 		return t.format(modifier)
 	case c.int(0) != 0:
@@ -172,15 +181,24 @@ func TypeName(oid uint32, modifier int32) string {
 
 func (c Column) pgType() *pgType { return typesByOID[int64(cmp.Or(c.OID, pgtypes.OID(c.Type)))] }
 
-func (f *Function) resultType() *pgType {
+func (c *catalog) resultType(f *Function) *pgType {
 	if f.ReturnsTable || f.Results == nil {
 		return typesByName["record"]
 	}
-	return f.Results[0].pgType()
+	return c.typeOf(f.Results[0])
 }
 
-func declareColumns(columns []Column) string {
-	declare := func(c Column) string { return pgfunc.QuoteName(c.Name) + " " + c.pgType().sqlName }
+func (c *catalog) declareColumns(columns []Column, withDefaults bool) string {
+	declare := func(column Column) string {
+		text := c.typeOf(column).sqlName
+		if column.Name != "" {
+			text = pgfunc.QuoteName(column.Name) + " " + text
+		}
+		if withDefaults && column.Default != "" {
+			text += " DEFAULT " + column.Default
+		}
+		return text
+	}
 	return strings.Join(mapSlice(columns, declare), ", ")
 }
 

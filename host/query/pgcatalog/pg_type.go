@@ -14,8 +14,10 @@ import (
 
 // A pgType is a type of PostgreSQL. It is immutable.
 type pgType struct {
-	oid, length              int64
-	name, sqlName            string
+	oid, length   int64
+	name, sqlName string
+	// schema is empty for a built-in type.
+	schema                   string
 	category, align, storage string
 	// ioPrefix starts the names of its input and output functions.
 	ioPrefix       string

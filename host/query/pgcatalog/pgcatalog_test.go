@@ -56,6 +56,7 @@ func sessionWith(tables int) Session {
 	}
 	d := &Definitions{
 		Databases: []string{"shop"},
+		Enums:     []*ast.CreateType{{Create: ast.Create{Name: ast.Ident{Name: "level"}}, Values: []string{"low"}}},
 		Functions: []Function{{Name: "f", Language: "wasm", Results: columns, ReturnsTable: true}},
 		Relations: []Relation{{Name: "v", Kind: MaterializedView, Columns: columns, Query: "TABLE t0", Reads: []string{"t0"}}},
 	}

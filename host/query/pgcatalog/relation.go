@@ -172,6 +172,7 @@ var rowGenerators = map[string]func(c *catalog, emit func(columns)){
 	"pg_database":        databaseRows,
 	"pg_db_role_setting": roleSettingRows,
 	"pg_depend":          dependencyRows,
+	"pg_enum":            enumRows,
 	"pg_index":           indexRows,
 	"pg_indexes":         indexDefinitionRows,
 	"pg_language":        languageRows,

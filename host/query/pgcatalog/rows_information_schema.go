@@ -48,10 +48,11 @@ func standardCharacterSetRows(_ *catalog, emit func(columns)) {
 
 func standardRoutineRows(c *catalog, emit func(columns)) {
 	for _, f := range c.Functions {
+		schema, name := c.splitName(f.Name)
 		emit(columns{
-			"specific_catalog": c.x.session.Database, "specific_schema": publicSchema, "specific_name": f.Name,
-			"routine_catalog": c.x.session.Database, "routine_schema": publicSchema, "routine_name": f.Name,
-			"routine_type": "FUNCTION", "data_type": f.resultType().sqlName, "udt_schema": nil,
+			"specific_catalog": c.x.session.Database, "specific_schema": schema, "specific_name": name,
+			"routine_catalog": c.x.session.Database, "routine_schema": schema, "routine_name": name,
+			"routine_type": "FUNCTION", "data_type": c.resultType(&f).sqlName, "udt_schema": nil,
 		})
 	}
 }
@@ -84,7 +85,12 @@ func standardColumnRows(c *catalog, emit func(columns)) {
 				"data_type": a.typ.sqlName, "udt_catalog": c.x.session.Database, "udt_name": a.typ.name,
 			}
 			maps.Copy(r, typeDetails(a))
-			if c.defaultOf(a) != "" {
+			if a.typ.schema != "" {
+				r["udt_schema"] = a.typ.schema
+			}
+			if a.generated {
+				r["is_generated"], r["generation_expression"] = "ALWAYS", a.defaultSQL
+			} else if c.defaultOf(a) != "" {
 				r["column_default"] = c.defaultOf(a)
 			}
 			if _, words := a.generation(); words != "" {
@@ -122,6 +128,9 @@ func typeDetails(a attribute) columns {
 	case "time", "timestamp", "timestamptz", "interval":
 		return columns{"datetime_precision": 6}
 	}
+	if a.typ.category == "E" {
+		return columns{"data_type": "USER-DEFINED"}
+	}
 	if a.typ.isArray() {
 		return columns{"data_type": "ARRAY"}
 	}
@@ -143,8 +152,13 @@ func standardKeyColumnRows(c *catalog, emit func(columns)) {
 }
 
 func standardConstraintColumnRows(c *catalog, emit func(columns)) {
-	standardKeyColumnRows(c, func(r columns) {
-		delete(r, "ordinal_position")
-		emit(r)
-	})
+	for _, o := range c.byKind[constraintObject] {
+		table, attributes := o.constrainedTable(), o.attributes
+		if o.reference != nil {
+			table, attributes = o.reference.table, o.reference.attributes
+		}
+		for _, a := range attributes {
+			emit(c.withTable(table, c.withConstraint(o, columns{"column_name": a.name})))
+		}
+	}
 }

@@ -42,7 +42,7 @@ func classRows(c *catalog, emit func(columns)) {
 		r := columns{
 			"oid": o.oid, "relname": o.name, "relnamespace": c.schemaOID(o.schema), "relkind": o.relkind,
 			"relam": accessMethods[o.relkind], "relnatts": len(o.attributes), "relhasindex": o.hasIndex(),
-			"relhasrules": o.relkind == "v" || o.relkind == "m",
+			"relhasrules": o.relkind == "v" || o.relkind == "m", "relhastriggers": o.hasForeignKeys,
 		}
 		if o.schema == c.TemporarySchema {
 			r["relpersistence"] = "t"
@@ -69,7 +69,8 @@ func attributeRows(c *catalog, emit func(columns)) {
 				"attnotnull": a.notNull && o.relkind != indexRelkind, "attndims": asInt(a.typ.isArray()),
 				"attlen": a.typ.length, "attbyval": a.typ.passedByValue(), "attalign": a.typ.align,
 				"attstorage": a.typ.storage, "attcollation": a.typ.collation(), "attidentity": identity,
-				"atthasdef": c.defaultOf(a) != "" && o.relkind != indexRelkind,
+				"attgenerated": map[bool]string{true: "s"}[a.generated && o.relkind != indexRelkind],
+				"atthasdef":    c.defaultOf(a) != "" && o.relkind != indexRelkind,
 			})
 		}
 	}
@@ -94,7 +95,8 @@ func defaultRows(c *catalog, emit func(columns)) {
 
 func typeRows(c *catalog, emit func(columns)) {
 	preferred := strings.Fields("bool text oid float8 inet timestamptz interval")
-	for _, t := range allTypes {
+	enums := mapSlice(c.byKind[typeObject], func(o *object) *pgType { return o.typ })
+	for _, t := range slices.Concat(allTypes, enums) {
 		function := func(suffix string) int64 { return c.oidOf(functionObject, catalogSchema, t.ioPrefix+suffix) }
 		r := columns{
 			"oid": t.oid, "typname": t.name, "typtype": "b", "typcategory": t.category, "typlen": t.length,
@@ -104,6 +106,12 @@ func typeRows(c *catalog, emit func(columns)) {
 		}
 		if t.category == "P" || t.name == "unknown" {
 			r["typtype"] = "p"
+		}
+		if t.category == "E" {
+			r["typtype"] = "e"
+		}
+		if t.schema != "" {
+			r["typnamespace"] = c.schemaOID(t.schema)
 		}
 		if t.element != nil {
 			r["typelem"] = t.element.oid
@@ -187,12 +195,17 @@ func functionRows(c *catalog, emit func(columns)) {
 	for _, o := range c.byKind[functionObject] {
 		f := o.function
 		names := mapSlice(f.Parameters, func(p Column) value { return p.Name })
-		emit(columns{
+		r := columns{
 			"oid": o.oid, "proname": o.name, "pronamespace": c.schemaOID(o.schema), "prosrc": o.name,
 			"prolang": c.oidOf(languageObject, "", f.Language), "proretset": f.ReturnsTable,
-			"prorettype": f.resultType().oid, "pronargs": len(names), "proargnames": valueIf(len(names) > 0, list(names)),
-			"proargtypes": listOf(f.Parameters, func(p Column) value { return p.pgType().oid }),
-		})
+			"prorettype": c.resultType(f).oid, "pronargs": len(names), "proargnames": valueIf(len(names) > 0, list(names)),
+			"proargtypes": listOf(f.Parameters, func(p Column) value { return c.typeOf(p).oid }),
+		}
+		if f.Routine != nil {
+			r["prosrc"], r["proisstrict"] = "SELECT "+f.Routine.BodyText, f.Routine.Strict
+			r["provolatile"], r["proparallel"], r["procost"] = strings.ToLower(f.Routine.Volatility[:1]), "u", 100.0
+		}
+		emit(r)
 	}
 }
 

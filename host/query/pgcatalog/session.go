@@ -58,6 +58,7 @@ type Definitions struct {
 	Roles         []Role
 	Relations     []Relation
 	Functions     []Function
+	Enums         []*ast.CreateType
 	// Schemas has those of CREATE SCHEMA. TemporarySchema is empty unless the session has temporary
 	// objects. The name of a relation or index in one of these starts with the schema and a dot.
 	Schemas         []string
@@ -92,12 +93,13 @@ type Relation struct {
 	Hidden  bool
 	Columns []Column
 	// Key has the positions in Columns of the primary key. KeyName may be empty.
-	Key      []int
-	KeyName  string
-	Indexes  []Index
-	Checks   []Check
-	Writable bool
-	Labels   ast.Labels
+	Key         []int
+	KeyName     string
+	Indexes     []Index
+	Checks      []Check
+	ForeignKeys []ForeignKey
+	Writable    bool
+	Labels      ast.Labels
 	// Query is the text of a view, and Reads names the relations in it.
 	Query string
 	Reads []string
@@ -111,6 +113,8 @@ const (
 	Table            RelationKind = "r"
 	View             RelationKind = "v"
 	MaterializedView RelationKind = "m"
+	// Sequence is one of CREATE SEQUENCE. Its only column has the Identity.
+	Sequence RelationKind = "S"
 )
 
 // A Column belongs to a relation, or is a parameter of a function.
@@ -123,8 +127,11 @@ type Column struct {
 	Modifier int32
 	// WholeSeconds marks a timestamp(0) or time(0), whose modifier is 0.
 	WholeSeconds bool
-	// Default is SQL, or empty.
-	Default string
+	// Enum names the type of the column or of its elements, if that is one of Definitions.Enums.
+	Enum ident.Name
+	// Default is SQL, or empty. With Generated, it computes every value.
+	Default   string
+	Generated bool
 	// Identity is nil unless the column has a sequence. Sequence is the name of that.
 	Identity *ast.Identity
 	Sequence string
@@ -142,6 +149,9 @@ type Index struct {
 // A Check is a CHECK constraint. Its condition is SQL.
 type Check struct{ Name, Condition string }
 
+// A ForeignKey is not enforced. Name is never empty.
+type ForeignKey = ast.ForeignKey
+
 // A Function is defined by a user.
 type Function struct {
 	Name, Language string
@@ -149,4 +159,6 @@ type Function struct {
 	// Results has one column, unless ReturnsTable is set.
 	Results      []Column
 	ReturnsTable bool
+	// Routine is set for a function in SQL. Its Name then starts with its schema, like that of a relation.
+	Routine *ast.CreateRoutine
 }

@@ -88,6 +88,10 @@ func (s *session) dropOwned(prefix string) {
 			}
 		}
 	}
+	if own := provisionalObjects(s.config.Control.State().Domains[s.domain])[s.ownerTag]; own != nil {
+		internal := s.newInternalSession(s.options.User, s.domain)
+		_ = internal.dropProvisional(ctx, map[string][]ident.Ref{s.ownerTag: own}) // CleanUp tries again
+	}
 }
 
 // CleanUp completes the commits of failed sessions, and drops their temporary and staged objects.
@@ -105,8 +109,8 @@ func (v *Service) CleanUp(ctx context.Context) {
 
 func (v *Service) cleanUpDomain(ctx context.Context, d *registry.Domain) error {
 	// The objects are listed first, so that each of their sessions has either ended or is listed too.
-	objects := sessionObjects(d)
-	if len(objects) == 0 || d.Status != registry.Running {
+	objects, provisional := sessionObjects(d), provisionalObjects(d)
+	if len(objects)+len(provisional) == 0 || d.Status != registry.Running {
 		return nil
 	}
 	sessions, err := v.config.Activity.List(ctx)
@@ -115,6 +119,7 @@ func (v *Service) cleanUpDomain(ctx context.Context, d *registry.Domain) error {
 	}
 	for _, status := range sessions {
 		tag := ownerTagOf(status)
+		delete(provisional, tag)
 		objects = slices.DeleteFunc(objects, func(key registry.Key) bool {
 			_, abandoned := v.abandoned.Load(key.Name)
 			return !abandoned && ast.SessionOf(key.Name) == tag
@@ -123,7 +128,10 @@ func (v *Service) cleanUpDomain(ctx context.Context, d *registry.Domain) error {
 	state := v.config.Control.State()
 	for _, user := range slices.Sorted(maps.Keys(state.Users)) {
 		if state.May(user, ident.RightAdmin, "") { // the owner may have lost its privileges
-			return v.newInternalSession(user, d.Name).dropLeftovers(ctx, objects)
+			if err := v.newInternalSession(user, d.Name).dropLeftovers(ctx, objects); err != nil {
+				return err
+			}
+			return v.newInternalSession(user, d.Name).dropProvisional(ctx, provisional)
 		}
 	}
 	return nil

@@ -107,7 +107,7 @@ func commandTag(text string) string {
 			tag += " " + lex.After(text, kind).Text
 		}
 	}
-	return strings.ToUpper(tag)
+	return strings.Replace(strings.ToUpper(tag), "DROP ROUTINE", "DROP FUNCTION", 1) // see parse.Expand
 }
 
 // noteWarnings passes on the parts of a response that its command tag does not convey.

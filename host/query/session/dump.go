@@ -7,12 +7,14 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model/astutil"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
+	"github.com/nervix-go/nervix/host/nspl/print"
 	"github.com/nervix-go/nervix/host/query"
 	"github.com/nervix-go/nervix/host/query/ddl"
 )
@@ -117,4 +119,34 @@ func (s *session) sequenceState(ctx context.Context, name ast.SQLName) (last int
 		return previous, true, err
 	}
 	return next, false, err
+}
+
+// omitDumpedStream makes pg_dump's query of a table that stores no rows return none, and reports whether it has.
+// Its rows belong to its source, which may be down, have no end, or allow no second reader.
+func (s *session) omitDumpedStream(ctx context.Context, q *ast.QueryStatement) bool {
+	if s.settings.value("application_name") != "pg_dump" || len(q.Query.Tables()) != 1 {
+		return false
+	}
+	at, err := s.currentRevision(ctx, ident.RightRead)
+	if err != nil { // the ordinary query reports it
+		return false
+	}
+	item := q.Query.Tables()[0]
+	name := s.namesIn(at.graph.Catalog()).Find(item.Name.Text)
+	table, ok := at.graph.Catalog().Relation(name).(*ast.CreateTable)
+	if !ok || len(table.Key) > 0 || at.graph.Relay(name) == nil {
+		return false
+	}
+	var columns []string
+	for _, f := range at.graph.Relay(name).Schema.Fields() {
+		columns = append(columns, "NULL::text AS "+print.SQLName(f.External()))
+	}
+	empty, faults := parse.Statement("SELECT " + strings.Join(columns, ", ") + " WHERE false")
+	if len(faults) > 0 {
+		return false
+	}
+	item.Name, item.Alias.Text = ast.SQLName{}, cmp.Or(item.Alias.Text, ast.LastPart(item.Name.Text))
+	item.Query = astutil.CloneWithoutSpans(empty.(*ast.QueryStatement).Query)
+	s.notice(fault.QueryNotStored, "TABLE "+string(name)+" stores no rows, so the dump has only its columns")
+	return true
 }

@@ -142,6 +142,9 @@ func (p *planned) translate(ctx context.Context) (revision, error) {
 			return at, err
 		}
 	}
+	if err := s.awaitRedefined(ctx, p.text); err != nil {
+		return revision{}, err
+	}
 	at, bindings, err := s.bindNames(ctx, p.right, p.mentions)
 	p.boundGraph, p.boundSettings = nil, nil
 	if err == nil && isUnchanged {
@@ -166,6 +169,16 @@ func (s *session) executeTranslated(
 	if subject, _ := reportSubject(stmt); subject.Name != "" && s.translatesNames() {
 		return s.executeQualifiedReport(ctx, stmt, text, last)
 	}
+	if routine, ok := stmt.(*ast.CreateRoutine); ok && s.translatesNames() {
+		if err := s.checkRoutine(ctx, routine); err != nil {
+			return control.Outcome{}, err
+		}
+	}
+	if def, ok := stmt.(ast.Definition); ok && ast.IsInlined(def.DefKind()) && s.isPostgres() && s.continuesAfter(last) {
+		if handled, err := s.createProvisional(ctx, def); handled {
+			return control.Outcome{}, err
+		}
+	}
 	if !s.translatesNames() || !definesRelation(stmt) {
 		return s.executeControl(ctx, stmt, text, last)
 	}
@@ -180,6 +193,11 @@ func (s *session) executeTranslated(
 		}
 	}
 
+	if table, ok := stmt.(*ast.CreateTable); ok {
+		if plain, changes := ddl.WithoutNextval(table, text); changes != nil {
+			return s.createWithSequences(ctx, names, table, plain, temporary, changes)
+		}
+	}
 	if change := caseVariantChange(names, stmt, text); change != nil {
 		return control.Outcome{}, s.changeTable(ctx, change, last)
 	}

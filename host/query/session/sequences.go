@@ -39,7 +39,7 @@ func (s *session) findSequence(ctx context.Context, name, column string, private
 	}
 	if part.Table == nil || part.Index < 0 || part.Table.Columns[part.Index].Identity == nil {
 		return write.Sequence{}, query.NewError(fault.QueryRelation, fmt.Sprintf("there is no sequence for %.200q", name),
-			"only SERIAL and identity columns have one")
+			"it needs CREATE SEQUENCE, or a SERIAL or identity column")
 	}
 
 	if private {

@@ -54,6 +54,7 @@ var (
 // settingTable has the settings by their lower-case names.
 var settingTable = indexSettings([]setting{
 	{name: "consistency", initial: "transactional", values: oneOf("transactional", "stale", "eventual")},
+	{name: "foreign_keys", initial: "reject", values: oneOf("reject", notEnforced)},
 	{name: "statement_timeout", initial: "0", values: durations},
 	{name: "lock_timeout", initial: "0", values: durations},
 	{name: "idle_in_transaction_session_timeout", initial: "0", values: durations},

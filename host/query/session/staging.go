@@ -111,6 +111,9 @@ func (s *session) rewriteTable(ctx context.Context, r *ddl.Rewrite) error {
 	if err == nil {
 		err = s.queueAll(ctx, r.Swap(staged))
 	}
+	if err == nil {
+		err = s.adoptSequences(ctx, r, staged)
+	}
 	if err == nil && r.Source != nil {
 		err = s.copyRows(ctx, r, staged)
 	}

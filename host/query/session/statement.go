@@ -74,8 +74,8 @@ func (s *session) prepare(ctx context.Context, text string, declared []query.Col
 	return s.prepareText(ctx, text, declared)
 }
 
-// prepareText prepares a statement that is not a command of the session.
-func (s *session) prepareText(ctx context.Context, text string, declared []query.Column) (*statement, error) {
+// prepareExpanded is prepareText for a result of expand.
+func (s *session) prepareExpanded(ctx context.Context, text string, declared []query.Column) (*statement, error) {
 	st, err := s.prepareOrdinary(ctx, text, declared)
 	if err != nil && s.translatesNames() && isCompileError(err) { // the compiler knows no sequences
 		if call, err := s.prepareSequenceCall(ctx, text, declared); call != nil || err != nil {
@@ -98,7 +98,7 @@ func (s *session) prepareOrdinary(ctx context.Context, text string, declared []q
 		return s.prepareTableCommand(ctx, written, declared)
 	}
 	stmt := written.stmt
-	if q := queryOf(stmt); q != nil && s.readsOnlyCatalog(ctx, q) {
+	if q := queryOf(stmt); q != nil && (s.omitDumpedStream(ctx, q) || s.readsOnlyCatalog(ctx, q)) {
 		st, err := s.prepareCatalog(ctx, q, declared)
 		if c, ok := stmt.(*ast.Copy); ok && err == nil {
 			st.copy = &query.Copy{Options: c.Options}

@@ -25,5 +25,11 @@ func (s *session) checkSyntax(ctx context.Context, text string) error {
 		return nil
 	}
 	_, err = s.parseOrdinary(text)
+	if err != nil && s.translatesNames() { // an earlier statement may create a type
+		_, expandedErr := s.parseOrdinary(withAnyTypes(text))
+		if expandedErr == nil {
+			return nil
+		}
+	}
 	return err
 }

@@ -5,6 +5,7 @@ package session
 import (
 	"cmp"
 	"context"
+	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/types"
@@ -104,6 +105,9 @@ func columnsOfResult(c *ast.CreateTableAs, results []query.Column) (columns []as
 		}
 		column := ast.TableColumn{Name: ast.SQLName{Text: result.Name}, Sensitive: result.Sensitive}
 		column.TypeText = pgcatalog.TypeName(pgtypes.ColumnOID(result), modifier)
+		if result.Enum != "" {
+			column.TypeText = ddl.QualifiedName(result.Enum) + strings.Repeat("[]", result.Type.Depth())
+		}
 		if i < len(c.Columns) {
 			column.Name = c.Columns[i]
 		}

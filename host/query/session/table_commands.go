@@ -73,6 +73,14 @@ func (s *session) prepareTableCommand(ctx context.Context, p parsed, declared []
 			err = s.changeTable(ctx, c, call.Last)
 		case *ast.RestartSequence:
 			err = s.restartSequence(ctx, c, call.Last)
+		case *ast.CreateSequence:
+			err = s.createSequence(ctx, c, call.Last)
+		case *ast.OwnSequence:
+			err = s.ownSequence(ctx, c)
+		case *ast.RenameSequence:
+			err = s.renameSequence(ctx, c)
+		case *ast.DropSequence:
+			err = s.dropSequences(ctx, c)
 		case *ast.Comment:
 			err = s.comment(ctx, c, call.Last)
 		}
@@ -90,10 +98,7 @@ func (s *session) comment(ctx context.Context, c *ast.Comment, last bool) error 
 	if err != nil {
 		return err
 	}
-	if _, err := s.executeControl(ctx, alter, print.Statement(alter), last); err != nil {
-		return unlocated(err)
-	}
-	return nil
+	return s.executeGenerated(ctx, print.Statement(alter), last)
 }
 
 // checkAddedColumns checks the new columns of an ALTER that the control plane executes. A duplicate
@@ -198,7 +203,7 @@ func (s *session) queueTableChange(ctx context.Context, c *ast.ChangeTable) erro
 	rewrite := draft.NewRewrite(table)
 	for _, change := range c.Changes {
 		if taken := s.namesIn(draft.Catalog).TakenIndexName(table, change.Added.Uniques); taken == "" {
-			err = rewrite.Apply(change)
+			err = draft.ApplyChange(rewrite, s.namesIn(draft.Catalog), change)
 		} else if !change.Optional {
 			err = ddl.ConstraintExists(taken)
 		}
@@ -211,6 +216,11 @@ func (s *session) queueTableChange(ctx context.Context, c *ast.ChangeTable) erro
 	}
 	if err := cmp.Or(s.checkWritable(), draft.CheckUnused(table, changedNames(c.Changes))); err != nil {
 		return err
+	}
+
+	if draft.Redefined() != nil && mentionsInlined(s.namesIn(draft.Catalog), rewrite.Table().Text.Value) {
+		return query.NewError(fault.TransactionActive, "the rows would be checked with a type or function that the "+
+			"transaction has replaced", "COMMIT before this statement")
 	}
 
 	// Only the draft after the change shows whether the views still compile to the same columns.

@@ -26,7 +26,7 @@ func (p *planner) orDefault(value *ast.SQLExpr, column int) *ast.SQLExpr {
 	return value
 }
 
-// planConstraints sets the plans for the defaults of omitted columns, and for the CHECK constraints.
+// planConstraints sets the plans for omitted and generated columns, and for the CHECK constraints.
 func (p *planner) planConstraints() {
 	t := p.target
 	var values []*ast.SQLExpr
@@ -39,6 +39,7 @@ func (p *planner) planConstraints() {
 	if values != nil {
 		p.defaults = p.compileForRows("defaults "+fmt.Sprint(p.defaulted), values)
 	}
+	p.planGenerated()
 	values = nil
 	for _, check := range t.definition.Checks {
 		values = append(values, &ast.SQLExpr{Kind: ast.SQLOperator, Text: "not", Args: []*ast.SQLExpr{check.Condition}})

@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
 
@@ -215,13 +216,24 @@ func (x *execution) widen(given []arrow.Array, columns []int, n int) []arrow.Arr
 	return all
 }
 
-// checkRows enforces NOT NULL and CHECK on new rows.
-func (x *execution) checkRows(columns []arrow.Array) error {
+// checkNulls enforces NOT NULL, except on some columns.
+func (x *execution) checkNulls(columns []arrow.Array, except []int) error {
 	for i, f := range x.table.fields {
-		if !f.Optional && columns[i].NullN() > 0 {
+		if !f.Optional && columns[i].NullN() > 0 && !slices.Contains(except, i) {
 			return query.NewError(fault.WriteNull,
 				"the column `"+f.External()+"` of "+x.table.String()+" cannot be null", "give it a value in every row")
 		}
+	}
+	return nil
+}
+
+// completeRows computes the generated columns of new rows, and enforces NOT NULL and CHECK.
+func (x *execution) completeRows(columns []arrow.Array) error {
+	if err := x.fillGenerated(columns); err != nil {
+		return err
+	}
+	if err := x.checkNulls(columns, nil); err != nil {
+		return err
 	}
 	if err := checkTypes(columns, x.table.fields); err != nil {
 		return err
@@ -243,7 +255,7 @@ func (x *execution) newUpdatedRows(columns []arrow.Array) (*updatedRows, error) 
 	if err != nil {
 		return nil, err
 	}
-	if err := x.checkRows(updated); err != nil {
+	if err := x.completeRows(updated); err != nil {
 		return nil, err
 	}
 	uniques, err := x.lookUpUniques(updated)

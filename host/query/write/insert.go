@@ -37,7 +37,7 @@ func (x *execution) insertSlice(supplied []arrow.Array, n int) (err error) {
 		op = writelog.PutNew
 		columns[t.key[0]] = x.provisionalIDs(n)
 	}
-	if err := x.checkRows(columns); err != nil {
+	if err := x.completeRows(columns); err != nil {
 		return err
 	}
 	found, err := x.findConflicts(columns, n)

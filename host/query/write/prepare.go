@@ -307,7 +307,7 @@ func (p *planner) planConversion(from *ast.FromItem, input []types.Field) {
 }
 
 func (p *planner) planCopy(s *ast.Copy) {
-	p.columns = p.resolveColumns(s.Columns)
+	p.columns = p.copiedColumns(s)
 	p.copyFields = pick(p.target.fields, p.columns)
 	converts := false
 	for i, column := range p.columns {
@@ -374,10 +374,13 @@ func (p *planner) planUpdate(
 	values := p.storedValues(columns)
 	assigned := p.resolveColumns(names)
 	if p.command == updateCommand {
-		p.planUniques(assigned)
+		p.planUniques(slices.Concat(assigned, p.target.generatedColumns()))
 	}
 	for i, column := range assigned {
 		p.checkUpdatedIdentity(column, set[i].Value)
+		if !set[i].Value.IsDefault() {
+			p.checkNotGenerated(column, set[i].Value.Span)
+		}
 		values[len(p.target.key)+column] = p.assignment(p.orDefault(set[i].Value, column), column)
 	}
 	return p.compileValues(values, columns, from, where, input)

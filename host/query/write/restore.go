@@ -164,7 +164,7 @@ func (x *execution) putRestored(declared []arrow.Array, n int) error {
 		op = writelog.PutNew
 		columns[t.key[0]] = x.provisionalIDs(n)
 	}
-	if err := x.checkRows(columns); err != nil {
+	if err := x.completeRows(columns); err != nil {
 		return err
 	}
 	uniques, err := x.lookUpUniques(columns)

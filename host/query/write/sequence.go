@@ -161,6 +161,9 @@ func (x *execution) fillIdentities(columns []arrow.Array) (err error) {
 // checkInsertedIdentities rejects values for a column that is GENERATED ALWAYS.
 func (p *planner) checkInsertedIdentities(s *ast.Insert) {
 	for i, column := range p.columns {
+		if p.target.definition.Columns[column].Generated != nil && (s.Query != nil || hasValueAt(s, i)) {
+			p.checkNotGenerated(column, s.Table.Span)
+		}
 		isIdentity := p.target.definition.Columns[column].Identity != nil
 		if isIdentity && !s.Overriding && (s.Query != nil || hasValueAt(s, i)) {
 			p.checkAssignable(column, s.Table.Span)

@@ -56,6 +56,8 @@ type Statement struct {
 	// defaults computes the columns in defaulted, which INSERT or COPY omits. It is nil without any.
 	defaults  *exec.Plan
 	defaulted []int
+	// generated computes the generated columns. It is nil without any.
+	generated *exec.Plan
 	// checks computes whether a new row violates each CHECK. It is nil without any.
 	checks *exec.Plan
 

@@ -115,15 +115,18 @@ func (p *planner) refinedOID(column int) uint32 {
 // inputLayouts maps the fields of inputName to the logical types of the target. In the unparsed rows
 // of COPY, only timestamps have theirs.
 func (p *planner) inputLayouts(unparsed bool) map[ident.Name]*ast.Layout {
-	logical := map[string]string{}
+	logical, enums := map[string]string{}, map[ident.Name]ident.Name{}
 	for i, f := range p.target.fields {
+		if enum := p.target.definition.Columns[i].Spelling.Enum; enum != "" && !unparsed {
+			enums[f.Name], enums[excludedField(i)] = enum, enum
+		}
 		if !unparsed || f.Type.Leaf() == types.Datetime {
 			name := p.target.definition.Compiled.Layout.Logical[string(f.Name)]
 			logical[string(f.Name)] = name
 			logical[string(excludedField(i))] = name
 		}
 	}
-	return map[ident.Name]*ast.Layout{inputName: {Logical: logical}}
+	return map[ident.Name]*ast.Layout{inputName: {Logical: logical, Enums: enums}}
 }
 
 // refinesType reports whether a cast checks or changes a value that already has its types.Type.

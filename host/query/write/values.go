@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
@@ -178,6 +179,7 @@ func (p *planner) literalText(e *ast.SQLExpr, column int) (_ string, ok bool) {
 	}
 	switch {
 	case refinesType(definition.TypeNames):
+	case spelling.Enum != "" && (t.IsList() || !p.isEnumValue(spelling.Enum, text)):
 	case p.dialect.Postgres && spelling.HasLength && (len(text) > spelling.Length || spelling.Name != ""):
 	case p.dialect.Postgres && (spelling.Name == "NAME" || spelling.Name == "OID"):
 	case p.dialect.LiteralZone != "" && t.Has(types.Datetime):
@@ -188,6 +190,11 @@ func (p *planner) literalText(e *ast.SQLExpr, column int) (_ string, ok bool) {
 		return text, true
 	}
 	return "", false
+}
+
+func (p *planner) isEnumValue(name ident.Name, text string) bool {
+	enum, ok := p.graph.Catalog().Find(ident.Ref{Kind: ident.KindType, Name: name}).(*ast.CreateType)
+	return ok && slices.Contains(enum.Values, text)
 }
 
 // decoderOf sets up the decoder of a column at its first use, and returns it.

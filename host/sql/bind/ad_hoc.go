@@ -23,6 +23,8 @@ type AdHoc struct {
 	// Signals and Origins have those fields of sqlapi.ResultColumn for each selected column.
 	Signals []sqlapi.Signal
 	Origins []sqlapi.Origin
+	// Enums is ast.Layout.Enums of the result.
+	Enums map[ident.Name]ident.Name
 	// Limit, Offset and InOrder are as in sqlapi.AdHocPlan.
 	Limit, Offset *plan.Expr
 	InOrder       bool
@@ -65,6 +67,7 @@ func (b *Binder) AdHoc(q *ast.Query) (bound AdHoc) {
 	}
 	bound.NumericText = b.numericsAsText(s)
 	bound.Query = b.result(s, true)
+	bound.Enums = b.resultEnums(bound.Query, len(s.bindings))
 	b.compareLikeSources(bound.Query, writtenKeys)
 	bound.Warning = b.retypedWarning(bound.Query)
 	return bound

@@ -29,6 +29,11 @@ type Binder struct {
 	// catalogRows has the sqlapi.RowNumberField of each scan of a system relation.
 	catalogRows []*plan.Column
 
+	// routines has those whose bodies are being bound.
+	routines []*ast.CreateRoutine
+	// castsToEnum is set once the plan has a plan.OpEnum.
+	castsToEnum bool
+
 	joins, steps, volatileColumns int
 }
 

@@ -47,6 +47,9 @@ func castTarget(e *ast.SQLExpr) plan.Type {
 }
 
 func (c *clause) cast(e *ast.SQLExpr) *plan.Expr {
+	if e.Spelling.Enum != "" {
+		c.Fail(fault.SQLUnsupported, "an enum is not supported in DuckDB's dialect", "use VARCHAR")
+	}
 	if e.Text == sqlapi.AssignmentCast && sqlapi.IsBareNumeric(e.Type, e.TypeNames) {
 		return c.CastBareNumeric(c.expression(e.Args[0]), castTarget(e))
 	}

@@ -34,7 +34,7 @@ func WithStoredInputs(env sqlapi.Environment) (sqlapi.Environment, *StoredInputs
 // Find implements sqlapi.Catalog.
 func (s *StoredInputs) Find(ref ident.Ref) ast.Definition {
 	def := s.Catalog.Find(ref)
-	if def != nil && (ref.Kind == ident.KindUDF || ref.Kind == ident.KindHashMap) {
+	if def != nil && (ref.Kind == ident.KindUDF || ref.Kind == ident.KindHashMap || ast.IsInlined(ref.Kind)) {
 		s.record(ident.Ref{Kind: ref.Kind, Name: ref.Name})
 	}
 	return def

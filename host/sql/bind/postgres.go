@@ -28,6 +28,12 @@ func (c *clause) translatePostgres(e *ast.SQLExpr) *plan.Expr {
 		return c.PostgresParameter(number)
 	case e.Kind == ast.SQLInterval:
 		return c.postgresInterval(e)
+	case e.Kind == ast.SQLCast && e.Spelling.Enum != "":
+		text := c.PostgresCast(c.expression(e.Args[0]), castTarget(e), 0, e.Text == sqlapi.AssignmentCast)
+		if e.Text == "try_cast" {
+			c.RejectInPostgres("TRY_CAST to an enum", "test the text with IN")
+		}
+		return c.asEnum(text, e.Spelling.Enum, e.Text == sqlapi.AssignmentCast)
 	case e.Kind == ast.SQLCast:
 		return c.PostgresPrecision(c.postgresCast(e), e.Spelling)
 	case e.Kind == ast.SQLOperator:
@@ -185,6 +191,9 @@ func (c *clause) postgresOperator(e *ast.SQLExpr) *plan.Expr {
 
 // postgresCall returns nil for the calls that need no entry in the dialect's table of scalar functions.
 func (c *clause) postgresCall(e *ast.SQLExpr) *plan.Expr {
+	if routine, call := c.findRoutine(e); routine != nil {
+		return c.inlineRoutine(routine, call)
+	}
 	if inner := c.withoutQualifier(e, "duckdb"); inner != e {
 		defer func(outer sqlapi.Dialect) { c.Dialect = outer }(c.Dialect)
 		c.Dialect = sqlapi.Dialect{}

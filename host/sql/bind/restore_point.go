@@ -53,6 +53,9 @@ func (b *Binder) addPointRelay(label ident.Name, relation *sqlapi.Relation) {
 	past, name := New(plan.NewContext(b.Span()), env), relation.Point.Name
 	def := cmp.Or(past.find(ident.KindTable, string(name)), past.find(ident.KindView, string(name)))
 	relay := b.addStoredRelay(label, relation, def)
+	if table := ast.AsWritableTable(def); table != nil {
+		relay.enums = past.enumSources(table)
+	}
 	view, isView := def.(*ast.CreateView)
 	if !isView {
 		return

@@ -29,10 +29,14 @@ type sourceComparer struct {
 }
 
 func (b *Binder) newSourceComparer() sourceComparer {
-	return sourceComparer{
+	c := sourceComparer{
 		Binder: b, origins: map[*plan.Column]*descriptor.SourceColumn{},
 		warned: map[*descriptor.SourceColumn]bool{}, lookupKeys: map[*descriptor.SourceColumn]bool{},
 	}
+	if b.castsToEnum { // nothing is rewritten while the map is empty
+		c.origins[nil] = nil
+	}
+	return c
 }
 
 // compareLikeSources makes a query follow descriptor.SourceColumn.Comparison, and warns where it cannot.
@@ -56,6 +60,9 @@ func (b *Binder) compareLikeSources(q *plan.Query, writtenKeys int) {
 		q.Root = plan.Extend(q.Root, computed)
 		q.Outputs = append(q.Outputs, plan.Output{Name: name, Column: computed.Column, Hidden: true, Span: b.Span()})
 		q.Order[i].Value = plan.Read(computed.Column).WrittenAs(value)
+	}
+	if b.castsToEnum {
+		q.Root = withoutEnumCasts(q.Root)
 	}
 }
 
@@ -235,6 +242,7 @@ func (c sourceComparer) rewriteCalls(calls []*plan.Call) {
 				c.rewritePartition(call.Args)
 			}
 		case "mode":
+			c.rejectTextOrder(c.originOf(call.Args[0])) // the order breaks ties
 			c.checkUnfollowed(call.Args, false)
 		case "arg_min", "arg_max":
 			call.Args[1] = c.keys(true, call.Args[1])[0]

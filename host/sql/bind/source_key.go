@@ -24,6 +24,10 @@ func (c sourceComparer) keys(ordering bool, values ...*plan.Expr) []*plan.Expr {
 		c.checkUnfollowed(values, ordering)
 		return values
 	}
+	c.checkEnumConstants(origin, values)
+	if ordering && isOpaque(origin) {
+		c.rejectTextOrder(origin)
+	}
 	if !ordering && origin.Comparison != descriptor.CompareUUID && c.lookupKeys[origin] {
 		return values
 	}
@@ -264,6 +268,9 @@ func (c sourceComparer) numberKey(x *plan.Expr) *plan.Expr {
 // enumKey returns the position of a label. A row with a label that the source has added since fails,
 // which marks the view.
 func (c sourceComparer) enumKey(x *plan.Expr, enum *descriptor.SourceColumn) *plan.Expr {
+	if x.Op == plan.OpEnum {
+		x = x.Args[0]
+	}
 	if x.Op == plan.OpLiteral && !slices.Contains(enum.Labels, x.Text) {
 		c.Fail(fault.SQLType, "the enum `"+enum.Name+"` has no label '"+x.Text+"'",
 			"its labels are "+strings.Join(enum.Labels, ", "))
@@ -295,6 +302,9 @@ func (c sourceComparer) checkCollation(origin *descriptor.SourceColumn, ordering
 func (c sourceComparer) checkUnfollowed(values []*plan.Expr, ordering bool) {
 	for _, value := range values {
 		origin := c.originOf(value)
+		if ordering {
+			c.rejectTextOrder(origin)
+		}
 		if origin != nil && !isText(origin) && (ordering || origin.Labels == nil) {
 			c.warnOfText(origin)
 		} else if value.Type.IsNested() && !isKernel(value, "sql_list_transform") {

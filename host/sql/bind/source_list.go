@@ -29,7 +29,7 @@ func collectsList(call *plan.Call) bool {
 
 // isWrittenConstant reports whether e is a literal, an argument of the statement, or a list of such.
 func isWrittenConstant(e *plan.Expr) bool {
-	if e.Type.IsList() && len(e.Args) > 0 {
+	if e.Type.IsList() && len(e.Args) > 0 && e.Op != plan.OpEnum {
 		return !slices.ContainsFunc(e.Args, func(arg *plan.Expr) bool {
 			return !isWrittenConstant(arg) && (arg.Op != plan.OpLambda || !arg.ReadsNoColumn())
 		})

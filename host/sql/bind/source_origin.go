@@ -33,7 +33,7 @@ func asOpaque(c *descriptor.SourceColumn) *descriptor.SourceColumn {
 	case descriptor.CompareNumber, descriptor.CompareInterval, compareMixed:
 		return &descriptor.SourceColumn{Name: c.Name, Comparison: compareMixed}
 	default:
-		return &descriptor.SourceColumn{Name: c.Name, Comparison: descriptor.CompareOpaque}
+		return &descriptor.SourceColumn{Name: c.Name, SourceType: c.SourceType, Comparison: descriptor.CompareOpaque}
 	}
 }
 
@@ -69,15 +69,20 @@ func (b *Binder) traceScan(scan *plan.Scan) {
 
 // scanSources returns the origin, or nil, of the first columns of a scan.
 func (b *Binder) scanSources(scan *plan.Scan) (sources []*descriptor.SourceColumn) {
-	if table := scan.Source.Table; table != nil {
-		sources = tableSources(table)
+	if relay := b.relays[scan.Source.Name]; relay != nil && relay.enums != nil {
+		sources = relay.enums
+	} else if table := scan.Source.Table; table != nil {
+		sources = b.tableSources(table)
 	} else {
 		sources = b.viewSources(scan.Source.Name)
 	}
 	return sources[:min(len(sources), len(scan.Columns))]
 }
 
-func tableSources(table *ast.CreateTable) (sources []*descriptor.SourceColumn) {
+func (b *Binder) tableSources(table *ast.CreateTable) (sources []*descriptor.SourceColumn) {
+	if table != nil && table.Writable {
+		return b.enumSources(table)
+	}
 	if table == nil || table.Inferred == nil || table.Like == nil {
 		return nil
 	}
@@ -144,14 +149,18 @@ func (b *Binder) viewSources(name ident.Name) (sources []*descriptor.SourceColum
 
 // hasSources reports whether a table or view has a column whose origin matters to the statement.
 func (b *Binder) hasSources(object ast.Object) bool {
+	if object.Kind == ident.KindType {
+		return true
+	}
 	table, _ := b.find(object.Kind, string(object.Name)).(*ast.CreateTable)
-	sources := tableSources(table)
+	sources := b.tableSources(table)
 	if object.Kind == ident.KindView {
 		sources = b.viewSources(object.Name)
 	}
 	return slices.ContainsFunc(sources, func(c *descriptor.SourceColumn) bool {
 		// A query that runs once does not warn of collations.
-		return c != nil && (b.env.AdHoc == nil || !isText(c) || c.Labels != nil || c.Comparison == descriptor.ComparePadded)
+		return c != nil && (b.env.AdHoc == nil || !isText(c) || c.Labels != nil || c.Comparison == descriptor.ComparePadded ||
+			declaredEnum(c) != "")
 	})
 }
 
@@ -259,6 +268,8 @@ func (c sourceComparer) ownOrigin(e *plan.Expr) *descriptor.SourceColumn {
 	switch {
 	case e.Op == plan.OpColumn:
 		return c.origins[e.Column]
+	case e.Op == plan.OpEnum:
+		return c.enumOrigin(e.Text, ident.Name(e.Text))
 	case e.Op == plan.OpParameter:
 		return c.parameters[e.Int]
 	case !holdsText(e) && e.Type.IsNested():
@@ -307,7 +318,7 @@ func (b *Binder) withoutOrigin(value *plan.Expr) *plan.Expr {
 	if origin != nil && origin.Comparison == descriptor.ComparePadded {
 		return b.mapElements(value, b.withoutPadding)
 	}
-	if origin == nil || isText(origin) && origin.Comparison != compareMixed {
+	if origin == nil || isText(origin) && origin.Comparison != compareMixed && declaredEnum(origin) == "" {
 		return value
 	}
 	return b.mapElements(value, func(x *plan.Expr) *plan.Expr { return b.Operator("||", x, plan.String("")) })

@@ -52,6 +52,8 @@ type storedRelay struct {
 	columns []plan.Field
 	// order is the ORDER BY of a stored view.
 	order []storedSortKey
+	// enums has the origins of the columns if ast.Layout.Enums or a restore point decides them.
+	enums []*descriptor.SourceColumn
 }
 
 func objectName(name ast.SQLName) ident.Name { return ident.Name(strings.ToLower(name.Text)) }
@@ -104,6 +106,9 @@ func (b *Binder) addRelay(name ident.Name, fields []plan.Field, layout *ast.Layo
 			field.Time = new(plan.EventTime(t))
 		}
 		relay.Fields = append(relay.Fields, field)
+		if len(layout.Enums) > 0 {
+			relay.enums = append(relay.enums, b.enumOrigin(f.SQLName(), layout.Enums[f.Name]))
+		}
 	}
 	if b.relays == nil {
 		b.relays = map[ident.Name]*storedRelay{}

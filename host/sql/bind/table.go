@@ -79,6 +79,8 @@ func (b *Binder) Table(def *ast.CreateTable, retained *ast.CreateSchema) *plan.T
 	}
 	t.checkConstraints(columns)
 	t.checkUniques(columns)
+	t.checkGenerated(columns)
+	b.checkTableEnums(def)
 	return t.table
 }
 

@@ -89,6 +89,9 @@ const (
 	OpParameter
 	// OpArgument is the argument of the query with the index Int.
 	OpArgument
+	// OpEnum is its argument, which was cast to the enum that Text names. It keeps constants from being compared as
+	// text, and exists only until the binder has rewritten the comparisons.
+	OpEnum
 )
 
 // IsEquality reports whether op is a comparison by which rows can be looked up.

@@ -91,6 +91,8 @@ func (p Printer) operation(e *Expr) string {
 		return strings.TrimPrefix(e.Text, when(p.Written, "sql_")) + p.row(e.Args)
 	case OpLambda:
 		return "lambda " + commas(e.Args[:last], p.Expr) + ": " + p.Expr(e.Args[last])
+	case OpEnum:
+		return "CAST(" + p.Expr(e.Args[0]) + " AS " + e.Text + ")"
 	case OpArgument:
 		return "argument " + strconv.FormatInt(e.Int+1, 10)
 	case OpParameter:

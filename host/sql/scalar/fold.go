@@ -71,7 +71,7 @@ func variesAtRunTime(e *plan.Expr) bool {
 	if e.Op == plan.OpCall && e.Text == expr.CatalogKernel {
 		return true
 	}
-	return e.Op == plan.OpColumn || e.Op == plan.OpNow || e.Op == plan.OpArgument || e.Volatile
+	return e.Op == plan.OpColumn || e.Op == plan.OpNow || e.Op == plan.OpArgument || e.Op == plan.OpEnum || e.Volatile
 }
 
 // literalOf returns the first of some values of type t, or nil if no literal spells it.

@@ -38,6 +38,9 @@ func (b *Builder) NSPL(e *plan.Expr, column func(*plan.Column) ast.Expr) ast.Exp
 	if e.Op == plan.OpColumn {
 		return column(e.Column)
 	}
+	if e.Op == plan.OpEnum {
+		return b.NSPL(e.Args[0], column)
+	}
 	b.rejectDistantConstant(e)
 	if _, compares := e.Op.Mirror(); compares || e.Op == plan.OpIn {
 		if needsOrdinals(e) {

@@ -60,6 +60,12 @@ func init() {
 // IsPostgresAggregate reports whether PostgreSQL's dialect has an aggregate.
 func IsPostgresAggregate(name string) bool { return pgAggregates[name].build != nil }
 
+// IsPostgresFunction reports whether the dialect has a function of any kind with a name, apart from the catalog's.
+func IsPostgresFunction(name string) bool {
+	return pgOverloads[name] != nil || IsPostgresAggregate(name) || IsWindowFunction(name) ||
+		slices.Contains([]string{"unnest", "generate_series", "grouping", "row", "nextval", "currval", "setval"}, name)
+}
+
 // postgres returns the value of the written call in PostgreSQL's dialect.
 func (a aggregation) postgres() *plan.Expr {
 	name, args := a.written.Function, slices.Clone(a.written.Args)

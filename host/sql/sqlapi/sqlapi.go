@@ -66,7 +66,7 @@ type Environment struct {
 	Extend func(expr.Scope) expr.Scope
 }
 
-// Plan is a compiled view. That of a table has only Definitions and Layout.
+// Plan is a compiled view. That of a table has only Definitions, Layout, and the types and routines in Reads.
 type Plan struct {
 	// Definitions implement the view. Their defaults are not filled in. They include a relay with the
 	// view's name, and its schema.

@@ -159,7 +159,11 @@ func (c Catalog) listDefinitions(ctx context.Context, domain ident.Domain) (all 
 		s := &ast.ListObjects{Kind: kind, Definitions: true}
 		for {
 			var page []Entry
-			if _, err := c.Ask(ctx, domain, s, &page); err != nil {
+			_, err := c.Ask(ctx, domain, s, &page)
+			if ast.IsInlined(kind) && fault.CodeOf(err) == fault.SyntaxUnexpected { // release 0.6 lacks these kinds
+				break
+			}
+			if err != nil {
 				return nil, err
 			}
 			if len(page) == 0 {

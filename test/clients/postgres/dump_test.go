@@ -47,3 +47,68 @@ func TestDumpLoadsIntoPostgreSQL(t *testing.T) {
 	}
 	target.ExpectError("INSERT INTO shop.items (name, n) VALUES ('z', 0)", "23514")
 }
+
+// TestDumpsGoBothWays passes a database from PostgreSQL to a node, from there to another database of the node, and back.
+func TestDumpsGoBothWays(t *testing.T) {
+	node, reference := nodes.NewWorkspace(t).Serve("--default-dialect=postgres"), servers.Postgres(t)
+	newReference := func(name string) string {
+		pgclient.Connect(t, reference.URL).Run("CREATE DATABASE " + name)
+		return "postgresql://test@" + reference.Addr + "/" + name
+	}
+	load := func(address, file string) {
+		program(reference.Psql, "-X", "--set", "ON_ERROR_STOP=1", "--file", file)(t, address)
+	}
+	dump := func(address string, flags ...string) string {
+		file := filepath.Join(t.TempDir(), "dump.sql")
+		program(filepath.Join(servers.Program(t, "postgres"), "pg_dump"), append(flags, "--file", file)...)(t, address)
+		return file
+	}
+	original := newReference("original")
+	load(original, "shop.sql")
+
+	for _, name := range []string{"first", "second"} {
+		conn := pgclient.CreateDatabase(t, node, name)
+		conn.ExpectError("CREATE TABLE t (id int PRIMARY KEY REFERENCES t)", "0A000")
+		conn.Run("ALTER DATABASE " + name + " SET foreign_keys = not_enforced")
+	}
+	load(pgclient.URL(node, "first"), dump(original))
+	node.Stop()
+	node = node.Restart()
+	load(pgclient.URL(node, "second"), dump(pgclient.URL(node, "first")))
+	returned := newReference("returned")
+	load(returned, dump(pgclient.URL(node, "second"), "--no-owner"))
+
+	want := pgclient.Connect(t, original)
+	copies := []*pgclient.Conn{pgclient.Connect(t, pgclient.URL(node, "second")), pgclient.Connect(t, returned)}
+	for _, sql := range []string{
+		"SELECT * FROM customers ORDER BY id; SELECT * FROM shop.items ORDER BY size; SELECT * FROM orders ORDER BY state",
+		"SELECT * FROM invoices ORDER BY 1; SELECT * FROM totals ORDER BY 1",
+		"SELECT * FROM open_orders ORDER BY 1; SELECT * FROM furthest ORDER BY state",
+		"INSERT INTO customers (name) VALUES ('cy') RETURNING id, code",
+		"INSERT INTO shop.items (name) VALUES ('cap') RETURNING *",
+		"INSERT INTO orders (customer) VALUES (3) RETURNING *",
+		"INSERT INTO invoices DEFAULT VALUES RETURNING *",
+		"SELECT nextval('tickets')",
+		"SELECT conname, confrelid::regclass::text, confdeltype FROM pg_constraint WHERE contype = 'f' ORDER BY 1",
+		"SELECT obj_description('status'::regtype, 'pg_type'), obj_description('gross'::regproc, 'pg_proc')",
+	} {
+		rows := want.Run(sql)
+		for _, conn := range copies {
+			conn.Expect(sql, rows)
+		}
+	}
+}
+
+func TestDumpOmitsRowsOfStreams(t *testing.T) {
+	node := nodes.NewWorkspace(t).Serve("--default-dialect=postgres")
+	conn := pgclient.CreateDatabase(t, node, "streams")
+	conn.Run(`CREATE VHOST hooks 'localhost'; CREATE ENDPOINT hook ON hooks PATH '/hook' TYPE HTTP;
+		CREATE TABLE calls (n bigint) FROM ENDPOINT hook DECODE JSON;
+		CREATE TABLE lines (n bigint) FROM FILE 'absent.ndjson' DECODE JSON;
+		CREATE TABLE stored (n bigint)`)
+	conn.Run("INSERT INTO stored VALUES (42)")
+	pgDump := filepath.Join(servers.Program(t, "postgres"), "pg_dump")
+	nodes.Contains(t, program(pgDump)(t, pgclient.URL(node, "streams")),
+		"COPY public.calls (n) FROM stdin;\n\\.", "COPY public.lines (n) FROM stdin;\n\\.", "stdin;\n42\n")
+	nodes.Contains(t, program(pgDump, "--inserts")(t, pgclient.URL(node, "streams")), "INSERT INTO public.stored VALUES (42)")
+}

@@ -47,14 +47,18 @@ type answer struct {
 	values []string
 }
 
-const numericOID, numericArrayOID = 1700, 1231
+const (
+	numericOID, numericArrayOID = 1700, 1231
+	textOID, textArrayOID       = 25, 1009
+	firstUserOID                = 16384
+)
 
 // textOIDs maps varchar and its array to text and its array.
-var textOIDs = map[uint32]uint32{1043: 25, 1015: 1009}
+var textOIDs = map[uint32]uint32{1043: textOID, 1015: textArrayOID}
 
 var trailingZeros = regexp.MustCompile(`\.0+\b|(\.\d*[1-9])0+\b`)
 
-// ask sends a request. It removes the trailing zeros of numerics, and treats varchar as text.
+// ask sends a request. It removes the trailing zeros of numerics, and treats varchar and enums as text.
 func ask(t *testing.T, conn *pgclient.Conn, sql string) (a answer) {
 	results, err := conn.PgConn().Exec(t.Context(), sql).ReadAll()
 	if err != nil {
@@ -66,7 +70,14 @@ func ask(t *testing.T, conn *pgclient.Conn, sql string) (a answer) {
 	result := results[len(results)-1]
 	for _, field := range result.FieldDescriptions {
 		a.names = append(a.names, field.Name)
-		a.values = append(a.values, fmt.Sprint(cmp.Or(textOIDs[field.DataTypeOID], field.DataTypeOID)))
+		oid := cmp.Or(textOIDs[field.DataTypeOID], field.DataTypeOID)
+		if oid >= firstUserOID { // an enum, or an array of one
+			oid = textOID
+			if field.DataTypeSize < 0 {
+				oid = textArrayOID
+			}
+		}
+		a.values = append(a.values, fmt.Sprint(oid))
 	}
 	for _, row := range result.Rows {
 		for i, value := range row {

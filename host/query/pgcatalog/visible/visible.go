@@ -63,6 +63,10 @@ func Definitions(
 			d.Relations = append(d.Relations, access.restrict(def, table(graph, def, postgres)))
 		case *ast.CreateView:
 			d.Relations = append(d.Relations, access.restrict(def, view(graph, def, postgres)))
+		case *ast.CreateType:
+			d.Enums = append(d.Enums, def)
+		case *ast.CreateRoutine:
+			d.Functions = append(d.Functions, routine(def, access.readsDefinitions))
 		case *ast.CreateUDF:
 			d.Functions = append(d.Functions, scalarFunction(def))
 		case *ast.CreateFunction:
@@ -89,7 +93,8 @@ func table(graph *model.Graph, def *ast.CreateTable, postgres bool) pgcatalog.Re
 	r.Kind, r.Writable, r.KeyName = pgcatalog.Table, def.Writable, cmp.Or(def.KeyName, def.Labels[ast.LabelPartName+"pkey"])
 	for i := range min(len(r.Columns), len(def.Columns)) {
 		column, declared := &r.Columns[i], def.Columns[i]
-		column.Default = declared.DefaultText
+		column.Default, column.Generated = cmp.Or(declared.DefaultText, declared.GeneratedText), declared.Generated != nil
+		column.Enum = declared.Spelling.Enum
 		if declared.Identity != nil {
 			column.Identity, column.Sequence = declared.Identity, def.SequenceName(i)
 		}
@@ -105,6 +110,15 @@ func table(graph *model.Graph, def *ast.CreateTable, postgres bool) pgcatalog.Re
 				column.Modifier = int32(length) + 4
 			}
 		}
+	}
+	if def.IsSequence() {
+		namespace, _ := graph.Catalog().SplitName(def.DefName())
+		name := strings.TrimPrefix(namespace+"."+def.SequenceName(0), ast.PublicSchema+".")
+		return pgcatalog.Relation{Name: name, Kind: pgcatalog.Sequence, Columns: r.Columns}
+	}
+	for _, key := range def.ForeignKeys {
+		key.Name = def.ForeignKeyName(key)
+		r.ForeignKeys = append(r.ForeignKeys, key)
 	}
 	for _, u := range def.Uniques {
 		r.Indexes = append(r.Indexes, pgcatalog.Index{
@@ -190,6 +204,24 @@ func scalarFunction(def *ast.CreateUDF) pgcatalog.Function {
 	for _, arg := range def.Args {
 		name := cmp.Or(arg.ExternalName, string(arg.Name.Name))
 		f.Parameters = append(f.Parameters, pgcatalog.Column{Name: name, Type: arg.Type})
+	}
+	return f
+}
+
+// routine describes a function in SQL. Like the query of a view, its body needs the privilege READ.
+func routine(def *ast.CreateRoutine, showsBody bool) pgcatalog.Function {
+	column := func(c ast.TableColumn) pgcatalog.Column {
+		return pgcatalog.Column{
+			Name: c.Name.Text, Type: c.Type, OID: pgcatalog.DeclaredOID(c), Enum: c.Spelling.Enum, Default: c.DefaultText,
+		}
+	}
+	f := pgcatalog.Function{Name: def.SpelledName(), Language: "sql", Results: []pgcatalog.Column{column(def.Result)}}
+	f.Routine = new(*def)
+	if !showsBody {
+		f.Routine.BodyText = ""
+	}
+	for _, parameter := range def.Parameters {
+		f.Parameters = append(f.Parameters, column(parameter))
 	}
 	return f
 }

@@ -1,0 +1,156 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ddl
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/nervix-go/nervix/host/control/planner"
+	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/nspl/parse"
+	"github.com/nervix-go/nervix/host/nspl/print"
+	"github.com/nervix-go/nervix/host/query"
+)
+
+// UnknownSequence returns the error for a name that FindSequence cannot resolve.
+func UnknownSequence(written string) error {
+	return query.NewError(fault.QueryRelation, fmt.Sprintf("there is no sequence %.200q", written), "check search_path")
+}
+
+// IsTaken reports whether a table, view, index or sequence has a full name.
+func (n Names) IsTaken(name ident.Name) bool {
+	return n.exists(name) || n.FindSequence(ast.PublicSchema+"."+string(name)).Table != nil
+}
+
+// SequenceTable returns the CREATE TABLE for a sequence with a full name; see ast.SequenceSuffix.
+func SequenceTable(name ident.Name, column ast.TableColumn) string {
+	column.Name.Text = "value"
+	table := &ast.CreateTable{Writable: true, Columns: []ast.TableColumn{column}, Key: []ast.SQLName{column.Name}}
+	table.Name.Name, table.Checks = name+ast.SequenceSuffix, []ast.Check{{Text: "false"}}
+	table.Text.Value = print.TableElements(table)
+	return print.Statement(table)
+}
+
+// WithoutNextval removes the defaults nextval('s') from the text of a table, and returns the changes that set them.
+func WithoutNextval(table *ast.CreateTable, text string) (_ string, changes []ast.TableChange) {
+	var edits []parse.Edit
+	for _, column := range table.Columns {
+		if ast.NextvalSequence(column.Default) != "" {
+			edits = append(edits, parse.Edit{Span: column.Default.Span, Text: "NULL"})
+			changes = append(changes, ast.TableChange{Action: ast.SetColumnDefault, Name: column.Name, Default: column.Default})
+		}
+	}
+	return parse.ApplyEdits(text, edits), changes
+}
+
+// An Adoption is a sequence of CREATE SEQUENCE whose counter a column takes over; see ast.SequenceSuffix.
+type Adoption struct {
+	// Stored is the committed table that has the counter, or nil if the sequence has not been used.
+	Stored *ast.CreateTable
+	// name is that of its table in the draft. sequence is the name of the sequence, which tells the column.
+	name     ident.Name
+	sequence string
+}
+
+// Adoptions yields each with the position of its column in the new table.
+func (r *Rewrite) Adoptions(yield func(int, Adoption) bool) {
+	for _, a := range r.adoptions {
+		for i, column := range r.table.Columns {
+			if column.Identity != nil && r.table.SequenceName(i) == a.sequence && !yield(i, a) {
+				return
+			}
+		}
+	}
+}
+
+// ApplyChange is Rewrite.Apply for any change. A column whose default becomes nextval('s') turns into a SERIAL
+// with that sequence. names must have the catalog of the draft.
+func (d *Draft) ApplyChange(r *Rewrite, names Names, c ast.TableChange) error {
+	column, value := c.Name, c.Default
+	if c.Action == ast.AddElement && len(c.Added.Columns) > 0 {
+		column, value = c.Added.Columns[0].Name, c.Added.Columns[0].Default
+	}
+	written := ast.NextvalSequence(value)
+	if written == "" || c.Optional && r.hasExactColumn(column.Text) {
+		return r.Apply(c)
+	}
+	part := names.FindSequence(written)
+	isAdopted := func(a Adoption) bool { return a.name == part.Table.DefName() }
+	switch {
+	case part.Table == nil:
+		return UnknownSequence(written)
+	case part.Table == r.before && part.Index == r.before.ColumnIndex(column.Text) && c.Action != ast.AddElement:
+		return nil
+	case !part.Table.IsSequence(), slices.ContainsFunc(r.adoptions, isAdopted):
+		return errorAt(value.Span, fault.SQLUnsupported, "a sequence for several columns is not supported",
+			"create one for each column, or call nextval in a query of its own")
+	}
+	ownSchema, _ := d.Catalog.SplitName(r.before.DefName())
+	if schema, _ := d.Catalog.SplitName(part.Table.DefName()); schema != ownSchema {
+		return errorAt(value.Span, fault.SQLUnsupported, "a default from a sequence of another schema is not supported",
+			"create the sequence beside the table")
+	}
+
+	identity := *part.Table.Columns[0].Identity
+	identity.Always, identity.Serial = false, true
+	if c.Action == ast.AddElement {
+		c.Added.Columns = []ast.TableColumn{c.Added.Columns[0]}
+		c.Added.Columns[0].Default, c.Added.Columns[0].DefaultText, c.Added.Columns[0].Identity = nil, "", &identity
+	}
+	c.Text = "" // any earlier default is dropped
+	if err := r.Apply(c); err != nil {
+		return err
+	}
+	r.Preconditions = append(r.Preconditions, d.expect(part.Table, planner.SameDefinition)...)
+	r.adoptions = append(r.adoptions, Adoption{ast.AsWritableTable(d.Stored(part.Table)), part.Table.DefName(), identity.Name})
+	return r.setIdentity(r.table.ColumnIndex(column.Text), identity, value.Span)
+}
+
+// changeIdentity applies AddIdentity, DropIdentity or SetSequenceName to column i.
+func (r *Rewrite) changeIdentity(i int, c ast.TableChange) error {
+	column := &r.table.Columns[i]
+	switch {
+	case c.Action == ast.SetSequenceName:
+		column.Identity.Name = c.Text
+	case c.Action == ast.DropIdentity:
+		if column.Identity != nil && !column.Identity.Serial {
+			column.Identity = nil
+		}
+	case column.Identity != nil || column.DefaultText != "" || column.GeneratedText != "":
+		return errorAt(c.Name.Span, fault.SyntaxUnexpected, "the column has a default or an identity already", "drop that first")
+	default:
+		return r.setIdentity(i, *c.Identity, c.Name.Span)
+	}
+	return nil
+}
+
+// setIdentity sets a new sequence for column i. That needs a copy, because the column may have had a counter before.
+func (r *Rewrite) setIdentity(i int, identity ast.Identity, span fault.Span) error {
+	column := &r.table.Columns[i]
+	if !slices.Contains([]types.Scalar{types.I16, types.I32, types.I64}, column.Type.Scalar) {
+		return errorAt(span, fault.SQLUnsupported, "a sequence for a column of this type is not supported",
+			"use SMALLINT, INTEGER or BIGINT")
+	}
+	if column.TypeText != r.declaredType(i) { // SERIAL is printed by the parsed type
+		return errorAt(span, fault.SQLUnsupported, "a new type and a new sequence in one statement are not supported",
+			"use two statements")
+	}
+	if identity.Name == r.table.DerivedSequenceName(i) {
+		identity.Name = ""
+	}
+	column.Identity, column.NotNull = &identity, true
+	r.origins[i].restarts, r.needsCopy = true, true
+	return nil
+}
+
+// declaredType returns the SQL of the type that column i had before the changes, or with which it was added.
+func (r *Rewrite) declaredType(i int) string {
+	if previous := r.origins[i].previous; previous >= 0 {
+		return r.before.Columns[previous].TypeText
+	}
+	return r.table.Columns[i].TypeText
+}
