@@ -56,6 +56,28 @@ func TestOtherTools(t *testing.T) {
 	})
 }
 
+func TestMigrationTools(t *testing.T) {
+	soak.Only(t, "it downloads and builds three large libraries")
+	tools, jars := filepath.Join(t.TempDir(), "tools"), t.TempDir()
+	program("go", "-C", "migrations", "build", "-o", tools, ".")(t, "postgresql:///none")
+	program("mvn", "-q", "-B", "-f", "migrations/pom.xml", "dependency:copy-dependencies",
+		"-DoutputDirectory="+jars)(t, "postgresql:///none")
+	migrating := func(tool client, query string) client {
+		return func(t *testing.T, address string) string {
+			conn := pgclient.Connect(t, address)
+			// PostgreSQL has no such setting.
+			_, _ = conn.Try("ALTER DATABASE " + conn.Run("SELECT current_database()") + " SET foreign_keys = not_enforced")
+			return tool(t, address) + conn.Run(query)
+		}
+	}
+	const people = "SELECT * FROM people ORDER BY mood; SELECT * FROM glad"
+	compareInDialect(t, map[string]client{
+		"migrate": migrating(program(tools, "migrate"), people),
+		"flyway":  migrating(program("java", "-cp", jars+"/*", "migrations/UseFlyway.java"), people),
+		"gorm":    migrating(program(tools, "gorm"), "SELECT id, name FROM customers; SELECT * FROM orders"),
+	})
+}
+
 func usePgbench(t *testing.T, address string) string {
 	pgbench := filepath.Join(servers.Program(t, "postgres"), "pgbench")
 	inBerlin(pgbench, "--initialize", "--quiet")(t, address)

@@ -1,0 +1,2 @@
+ALTER TYPE mood ADD VALUE 'great';
+ALTER TABLE people ADD COLUMN badge bigint GENERATED ALWAYS AS (id * 2) STORED;
