@@ -208,6 +208,7 @@ func (r *retirement) handOver(old, next *ast.CreateResultTable, compiled *ast.Co
 	old.Routes = append(old.Routes, copyTo(sent))
 	next.Inputs.From = append(next.Inputs.From, ast.Input{Relay: ast.Ident{Name: moved}})
 	next.Generated.Handover = handover
+	next.SignedZeros = next.SignedZeros && old.SignedZeros // the sinks have rows with -0 under their old numbers
 	r.parts = r.parts.With(target[0]).With(target[1]).With(old).With(next)
 }
 

@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/sql/plan"
 )
@@ -72,15 +73,20 @@ func (r *record) add(f plan.Field) {
 	r.fields = append(r.fields, f)
 }
 
-// distinguishEqualValues adds the text of each float and interval in PostgreSQL's dialect. A ranker identifies
-// a row by comparing its fields, so it would otherwise miss an update from 0 to -0, or from 1 month to 30 days.
+// distinguishEqualValues adds the sign of each float, or in PostgreSQL's dialect the text of each value with floats
+// or intervals. A ranker identifies a row by comparing its fields. It would otherwise merge a row that has 0 with
+// one that has -0, and miss an update from 1 month to 30 days.
 func (r *record) distinguishEqualValues() {
-	if !r.g.env.Dialect.Postgres {
-		return
-	}
+	g := r.g
 	for i, f := range r.fields {
-		if text := r.g.scalar.DistinguishingText(f.Value); text != nil && !r.resolved[i].IsVolatile() {
-			r.field(text)
+		switch {
+		case r.resolved[i].IsVolatile():
+		case g.env.Dialect.Postgres:
+			if text := g.scalar.DistinguishingText(f.Value); text != nil {
+				r.field(text)
+			}
+		case f.Type.Scalar.Float() && !g.mayBeSlow(r.resolved[i]): // the sign computes the value again
+			r.field(g.scalar.SafeCall("sql_signbit", g.scalar.Cast(f.Value, plan.TypeOf(types.F64))))
 		}
 	}
 }

@@ -174,7 +174,7 @@ func (g *generator) resultTable(s *stream, fields []plan.Field, q *plan.Query) {
 	}
 
 	def := &ast.CreateResultTable{}
-	if g.SignedZeros && (!g.result.Updating || q.Key == nil) {
+	if !g.result.Updating || q.Key == nil {
 		def.SignedZeros = slices.ContainsFunc(fields, func(f plan.Field) bool { return f.Type.Has(types.F32, types.F64) })
 	}
 	var p partitioning
