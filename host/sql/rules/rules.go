@@ -59,6 +59,7 @@ var List = []Rule{
 
 	// Plans are shared before their columns are pruned, which would make equal ones differ.
 	{Name: "top_n", rewrite: eachNode(findTopN)},
+	{Name: "unique_keys", rewrite: useUniqueKeys, Optional: true, viewsOnly: true},
 	{Name: "partition_aggregates", rewrite: eachNode(groupWholePartitions), Optional: true, AddsAggregates: true},
 	{Name: "partition_comparisons", rewrite: eachNode(joinByPartitionComparison), Optional: true, viewsOnly: true},
 	{Name: "share_subplans", rewrite: shareSubplans, Optional: true},
