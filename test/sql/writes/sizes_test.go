@@ -242,3 +242,34 @@ func TestPlanBySizeOutlivesKeyOfView(t *testing.T) {
 	s.Run("CREATE OR REPLACE VIEW open_shops AS SELECT id FROM shops UNION ALL SELECT id FROM shops")
 	nodes.Equal(t, s.rows("SELECT * FROM totals"), s.rows(query))
 }
+
+func TestApplyAndRestoreKeepPlanBySize(t *testing.T) {
+	t.Parallel()
+	w := nodes.NewWorkspace(t)
+	n := w.Serve()
+	s := newStar(t, n, "duckdb", 1)
+	s.load()
+	s.Run("CREATE VIEW totals AS " + byZone)
+	check := func(s star) {
+		t.Helper()
+		s.change()
+		nodes.Equal(t, s.rows("SELECT * FROM totals"), s.rows(byZone))
+		nodes.Equal(t, s.aggregators("totals"), 2)
+	}
+	check(s)
+
+	// A new view would no longer be planned by size, so any rebuild would show.
+	s.Run("DELETE FROM sales WHERE id >= 500")
+	nodes.Equal(t, strings.Count(s.plan(byZone), "Aggregate"), 1)
+	program := w.Nervix("--domain", "duckdb_1", "export").Stdout
+	w.Apply(program)
+	check(s)
+	nodes.Contains(t, w.Apply(strings.Replace(program, "zone BIGINT", "zone BIGINT, note TEXT", 1)), "alter TABLE cities")
+	check(s)
+
+	w.Nervix("backup", "domain", "duckdb_1", "--output", "star.tar").Must(t)
+	w.Nervix("restore", "domain", "duckdb_1", "--as", "restored", "--input", "star.tar", "--resume").Must(t)
+	restored := star{pgclient.Connect(t, pgclient.URL(n, "restored")), t, s.random}
+	nodes.Equal(t, restored.rows("SELECT * FROM totals"), s.rows("SELECT * FROM totals"))
+	check(restored)
+}
