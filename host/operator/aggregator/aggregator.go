@@ -78,7 +78,7 @@ func Spec(plan *model.Aggregator) stateful.Spec {
 		spec.Lag = policy
 	}
 	if len(sortFields(plan)) > 0 {
-		spec.LoadSorting = stateful.SortBeyondMemory
+		spec.LoadSorting = stateful.SortManyGroups
 	}
 	return spec
 }
@@ -105,6 +105,8 @@ type machine struct {
 	// detailed are the accumulators that may have details, and distinct those with DISTINCT.
 	detailed []accumulator
 	distinct []*distinct
+	// extremes are those that collect their details until flush.
+	extremes []*extremes
 	// offsets has the start of each slot, followed by slotsEnd.
 	offsets  []int
 	slotsEnd int
@@ -145,8 +147,13 @@ func newMachine(plan *model.Aggregator) *machine {
 	for i, a := range plan.Accumulators {
 		made := newAccumulator(plan, i)
 		m.accumulators = append(m.accumulators, made)
+		inner := made
 		if d, ok := made.(*distinct); ok {
 			m.distinct = append(m.distinct, d)
+			inner = d.accumulator
+		}
+		if e, ok := inner.(*extremes); ok {
+			m.extremes = append(m.extremes, e)
 		}
 		if a.Kind != model.ValueCount && (a.Set == nil || !a.Set.Fixed()) {
 			m.detailed = append(m.detailed, made)
@@ -332,6 +339,9 @@ func (m *machine) apply(s *stateful.Step, runs []run) {
 		for i := range runs {
 			a.addDetails(m.groupOf(s, &runs[i]), m.rows[runs[i].first:runs[i].end], m.batch.weights)
 		}
+	}
+	for _, e := range m.extremes {
+		e.flush(s)
 	}
 
 	state := s.State.(*keyed.Tables)

@@ -22,16 +22,12 @@ type values struct {
 func (v *values) load(in *operands) { v.encoder.Reset(pick(nil, in.columns, v.fields)) }
 func (v *values) release()          { v.encoder.Reset(nil) }
 
-// addWeight changes the weight of the detail under g.subkey and returns the previous one. In a new
-// detail, payload follows the weight.
-func (g *group) addWeight(weight int64, payload []byte) (before int64) {
-	value, created := g.step.State.Update(g.branch, details, g.subkey, 8+len(payload))
+// addWeight changes the weight of the existing detail under g.subkey, and returns the previous one.
+func (g *group) addWeight(weight int64) (before int64) {
+	value, _ := g.step.State.Update(g.branch, details, g.subkey, 8)
 	if len(value) < 8 {
 		g.step.Err = rowcodec.ErrMalformed
 		return 0
-	}
-	if created {
-		copy(value[8:], payload)
 	}
 	before = getInt(value)
 	addInt(value, weight)
@@ -43,9 +39,19 @@ func (g *group) addWeight(weight int64, payload []byte) (before int64) {
 
 // extremes computes MIN and MAX of updating input. Its details are in the order of their values, and end
 // with the value.
+//
+// Nearly each row has a detail of its own. So addDetails only collects them, and flush looks them up together.
 type extremes struct {
 	values
-	row []byte
+	// lookups has the subkey of each collected row.
+	lookups   keyed.KeyList
+	collected []weightedRow
+	value     []byte
+}
+
+type weightedRow struct {
+	row    int
+	weight int64
 }
 
 func (e *extremes) slotSize() int                              { return 0 }
@@ -53,13 +59,38 @@ func (e *extremes) addSlot([]byte, []uint32, stateful.Weights) {}
 
 func (e *extremes) addDetails(g *group, rows []uint32, weights stateful.Weights) {
 	for _, row := range rows {
-		if !e.encoder.HasNull(int(row)) {
-			g.subkey = e.encoder.AppendShortKey(g.detail(e.tag), int(row))
-			e.row = e.encoder.AppendRow(e.row[:0], int(row))
-			g.addWeight(weights.At(int(row)), e.row[1:]) // without the null bitmap
+		r := weightedRow{int(row), weights.At(int(row))}
+		if r.weight == 0 || e.encoder.HasNull(r.row) {
+			continue
+		}
+		if len(e.collected) == 0 {
+			e.lookups.Reset(details)
+		}
+		prefix := binary.AppendUvarint(append(e.lookups.Begin(g.branch), g.key...), e.tag)
+		e.lookups.End(e.encoder.AppendShortKey(prefix, r.row))
+		e.collected = append(e.collected, r)
+		if e.lookups.Full() {
+			e.flush(g.step)
 		}
 	}
-	keyed.ReleaseScratch(&e.row)
+}
+
+// flush adds the collected rows to their details.
+func (e *extremes) flush(s *stateful.Step) {
+	state := s.State.(*keyed.Tables)
+	for i, r := range e.collected {
+		// The last byte of the weight overwrites the null bitmap of the row.
+		e.value = e.encoder.AppendRow(append(e.value[:0], make([]byte, 7)...), r.row)
+		binary.LittleEndian.PutUint64(e.value, uint64(r.weight))
+		if _, created := state.InsertAt(&e.lookups, i, e.value); !created {
+			b, subkey := e.lookups.At(i)
+			g := group{step: s, branch: b, subkey: subkey}
+			g.addWeight(r.weight)
+		}
+	}
+	e.collected = e.collected[:0]
+	e.lookups.Reset(details)
+	keyed.ReleaseScratch(&e.value)
 }
 
 func (e *extremes) appendResult(dst []byte, g *group, _ []byte, call *model.AggregatorCall) ([]byte, error) {
@@ -130,7 +161,7 @@ func (d *distinct) record(s *stateful.Step, m *machine) {
 			}
 			b, subkey := m.lookups.At(i)
 			g := group{step: s, branch: b, subkey: subkey}
-			before = g.addWeight(weight, nil)
+			before = g.addWeight(weight)
 		}
 		if (before > 0) != (before+weight > 0) {
 			d.weights[row] = max(-1, min(weight, 1))

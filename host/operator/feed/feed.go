@@ -68,6 +68,8 @@ type Feed struct {
 	loaded     bool
 	// steppedIn is the epoch of the last call of advance.
 	steppedIn epoch.Number
+	// sentRows counts the stored rows that this Feed has sent.
+	sentRows int
 }
 
 // feedBranch has the range of each reader in one branch. complete means that they all have all keys.
@@ -96,9 +98,12 @@ func (r *keyRange) empty() bool { return !r.open && len(r.to) == 0 }
 const tableFeed keyed.Table = 30
 
 // A step of a backfill sends at most so many rows and bytes, so that input and epochs do not wait for long.
+// Without writers, the steps of a large backfill grow up to maxFeedStepRows, because a shuffle divides the rows of
+// each among 256 branches.
 const (
-	feedStepRows  = 2048
-	feedStepBytes = 1 << 20
+	feedStepRows    = 2048
+	maxFeedStepRows = 16 << 10
+	feedStepBytes   = 1 << 20
 )
 
 func hasReaders(plan *model.Relational) bool { return plan.Feed != nil && len(plan.Feed.Readers) > 0 }
@@ -308,6 +313,9 @@ func (f *Feed) advance(s *stateful.Step, source Source) {
 		return
 	}
 	budget := feedBudget{feedStepRows, feedStepBytes}
+	if !s.Sliced() {
+		budget.rows = min(max(f.sentRows/8, feedStepRows), maxFeedStepRows)
+	}
 	for i := range f.unfinished {
 		for len(f.unfinished[i]) > 0 && budget.rows > 0 && s.Err == nil {
 			b := f.unfinished[i][0]
@@ -320,6 +328,7 @@ func (f *Feed) advance(s *stateful.Step, source Source) {
 	f.stored.Flush(s)
 	for i := range s.Results {
 		f.restoreEventTimes(&s.Results[i])
+		f.sentRows += s.Results[i].Rows
 	}
 }
 

@@ -84,15 +84,27 @@ func (f rowFormat) read(p page, offset int, r *storedRow) (next int) {
 	return len(p) - len(rest)
 }
 
+// fieldsOffset returns the size of the words that precede the fields of a row.
+func (f rowFormat) fieldsOffset() (size int) {
+	for _, present := range [...]bool{f.matches, f.weight, f.eventTime} {
+		if present {
+			size += stateful.WordSize
+		}
+	}
+	return size
+}
+
 // merge adds the weight of r to the equal row of a page, and removes that if none is left.
 func (f rowFormat) merge(p page, r storedRow) (_ page, found bool) {
-	var old storedRow
+	skipped := f.fieldsOffset()
 	for offset := pageHeader; offset < len(p); {
-		next := f.read(p, offset, &old)
-		if !bytes.Equal(old.fields, r.fields) {
-			offset = next
+		fields, rest := stateful.CutSized(p[offset+skipped:])
+		if !bytes.Equal(fields, r.fields) {
+			offset = len(p) - len(rest)
 			continue
 		}
+		var old storedRow
+		next := f.read(p, offset, &old)
 		p = append(p[:offset], p[next:]...)
 		p[0]--
 		r.weight += old.weight

@@ -196,7 +196,7 @@ func (u *unit) defersChanges(spilled bool) bool {
 		return false
 	}
 	// The rows of a group leave a load queue together, so nothing is gained by waiting for more.
-	if u.op.lagClass() == lag.Summing && u.load.hasRows() {
+	if u.op.lagClass() == lag.Summing && u.load.isDue() {
 		return false
 	}
 	// Entries that wait could be spilled, and would have to be read again.

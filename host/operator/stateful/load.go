@@ -17,6 +17,9 @@ const (
 	NeverSort LoadSorting = iota
 	// SortBeyondMemory sorts a load once its state may spill.
 	SortBeyondMemory
+	// SortManyGroups also sorts a load whose state outgrows the CPU cache. That state may stay far smaller
+	// than the load, so it bounds the queue while there is room; see sortedLoad.suitsQueue.
+	SortManyGroups
 	// SortLarge also sorts any load of more than largeLoadRows, because the machine is faster that way.
 	SortLarge
 )
@@ -25,6 +28,13 @@ const (
 const (
 	smallLoadRows = 4 << 10
 	largeLoadRows = 64 << 10
+)
+
+// Under SortManyGroups, a queue begins at manyGroupsBytes of other state, and has at most maxQueueRatio
+// times that state.
+const (
+	manyGroupsBytes = 256 << 10
+	maxQueueRatio   = 32
 )
 
 // A sortedLoad reorders the first rows of a large view. They arrive in the order of their table, so
@@ -46,8 +56,9 @@ const (
 type sortedLoad struct {
 	unit  *unit
 	phase loadPhase
-	// arrivedRows counts the input in loadArriving.
+	// arrivedRows counts the input in loadArriving, and queuedBytes is the size of its part in the queue.
 	arrivedRows int
+	queuedBytes int64
 	queue       loadQueue
 	// steppedIn is the epoch of the last step that took rows from the queue.
 	steppedIn epoch.Number
@@ -66,7 +77,8 @@ const sortedLoadReason = "it is applying the rows of its load"
 
 const (
 	// loadStepRows is the number of rows that a step applies. While there are writers, it applies one block.
-	loadStepRows = 4096
+	// With one block more, it must not exceed rowcodec.MaxBlockRows; see loadQueue.putBack.
+	loadStepRows = 12 << 10
 
 	// A step sorts rows of half the size that the state has in memory, within these bounds.
 	minSortBytes           = 8 << 20
@@ -112,20 +124,33 @@ func (ld *sortedLoad) takesInput() bool {
 	} else {
 		ld.arrivedRows += len(u.input.Rows)
 	}
-	isLarge := config.Spec.LoadSorting == SortLarge && earlierRows >= largeLoadRows
-	if isLarge || ld.hasRows() || config.SimulatedLoadStep != nil {
+	takes := config.SimulatedLoadStep != nil
+	u.locked(func() { takes = takes || ld.suitsQueue(earlierRows) })
+	return takes
+}
+
+// suitsQueue reports whether the input that follows so many rows is better sorted than applied at once.
+func (ld *sortedLoad) suitsQueue(earlierRows int) bool {
+	state, sorting := ld.unit.state, ld.unit.op.config.Spec.LoadSorting
+	switch {
+	case earlierRows >= smallLoadRows && !state.HasRoom():
 		return true
+	case sorting != SortManyGroups:
+		return ld.hasRows() || sorting == SortLarge && earlierRows >= largeLoadRows
 	}
-	hasRoom := true
-	if earlierRows >= smallLoadRows {
-		u.locked(func() { hasRoom = u.state.HasRoom() })
-	}
-	return !hasRoom
+
+	// Rows that exceed the ratio are applied. If they add groups, they thereby make room in the queue. It
+	// ends well before memory is short, because all further rows would then follow.
+	groupBytes := state.Stats().Bytes - ld.queuedBytes
+	return groupBytes >= manyGroupsBytes && ld.queuedBytes < maxQueueRatio*groupBytes && state.CanGrow(4)
 }
 
 // add is the step that adds a batch to the load queue.
 func (ld *sortedLoad) add(s *Step, in *Input) {
-	ld.queue.add(s, ld.unit.op.built.Inputs[in.Index].Side, in)
+	u := ld.unit
+	before := u.state.Stats().Bytes
+	ld.queue.add(s, u.op.built.Inputs[in.Index].Side, in)
+	ld.queuedBytes += u.state.Stats().Bytes - before
 }
 
 // step sorts or applies the next rows of the load queue, and reports whether it has. busy means

@@ -40,9 +40,10 @@ const (
 // A loadQueue has rows that a unit has acknowledged but not applied, and returns them in the order in
 // which its state is stored: by branch, and then by the key of a Sortable.
 //
-// Rows are added in unsorted blocks. When take meets those, it replaces as many as fit in memory by
-// sorted blocks, and returns these next. If a branch has more rows than that, it is traversed several
-// times. Every row is in exactly one block, so the queue needs no recovery.
+// Rows are added in unsorted blocks. When take meets those, it sorts as many as fit in memory. It returns
+// the first rows at once, and stores any others as sorted blocks, which it returns next. If a branch has
+// more rows than fit, it is traversed several times. Every row that is not applied is in exactly one
+// block, so the queue needs no recovery.
 //
 // The blocks are in tableLoadQueue, in the branches of their rows. A subkey is
 //
@@ -54,17 +55,20 @@ const (
 type loadQueue struct {
 	// branches lists some that may have blocks. It is filled again when it is empty.
 	branches []keyed.Branch
-	// takenFrom is the subkey of the first block that take has returned last.
+	// takenFrom is where the rows that take has returned last belong in the queue.
 	takenFrom []byte
 
-	// decoder is empty between two calls, and has the columns of decoded.
-	decoder *rowcodec.Decoder
-	decoded *arrow.Schema
+	// decoders has one for each schema, and decoder is that of the rows being taken. All are empty between
+	// two calls.
+	decoders map[*arrow.Schema]*rowcodec.Decoder
+	decoder  *rowcodec.Decoder
 
 	fields        rowcodec.Encoder
 	counter       uint32
 	rows          []uint32
 	subkey, value []byte
+	sortKeys      []byte
+	keyBounds     []int
 }
 
 // loadLimits bounds one call of loadQueue.take.
@@ -102,12 +106,17 @@ func (q *loadQueue) putBlocks(s *Step, b keyed.Branch, side model.Side, kind byt
 		for n > 1 && q.fields.Bytes(int(rows[0]), int(rows[n-1])+1) > loadBlockBytes {
 			n /= 2
 		}
-		q.subkey = binary.BigEndian.AppendUint64(append(q.subkey[:0], ^byte(side), kind), s.Number)
-		q.subkey = binary.BigEndian.AppendUint32(q.subkey, q.counter)
-		q.counter++
+		q.subkey = q.appendNextSubkey(q.subkey[:0], s, side, kind)
 		q.putBlock(s, b, q.subkey, rows[:n])
 		rows = rows[n:]
 	}
+}
+
+func (q *loadQueue) appendNextSubkey(dst []byte, s *Step, side model.Side, kind byte) []byte {
+	dst = binary.BigEndian.AppendUint64(append(dst, ^byte(side), kind), s.Number)
+	dst = binary.BigEndian.AppendUint32(dst, q.counter)
+	q.counter++
+	return dst
 }
 
 func (q *loadQueue) putBlock(s *Step, b keyed.Branch, subkey []byte, rows []uint32) {
@@ -136,7 +145,7 @@ func (q *loadQueue) putBack(s *Step, in *Input) {
 }
 
 // take removes the next rows, which belong to one branch and input. The caller owns the batch. It is
-// nil if the step has only sorted, or the queue has to be asked again.
+// nil if the queue has to be asked again.
 func (q *loadQueue) take(s *Step, plan *model.Node, machine Sortable, limits loadLimits) (input int, _ *batch.Batch) {
 	b, found := q.findHead(s)
 	if !found {
@@ -154,13 +163,28 @@ func (q *loadQueue) take(s *Step, plan *model.Node, machine Sortable, limits loa
 	}
 
 	maxRows := limits.sortBytes / (sortOverhead + WordSize*schema.NumFields())
-	if rows := q.removeBlocks(s, b, schema, maxRows, limits.sortBytes); rows != nil {
-		defer rows.Settle()
-		s.Bench.Begin(rows.Record, rows.Groups, s.Now)
-		in := Input{Index: input, Batch: rows, Branches: []keyed.Branch{b}}
-		q.putSorted(s, side, &in, machine.SortColumns(s, &in))
+	rows := q.removeBlocks(s, b, schema, maxRows, limits.sortBytes)
+	if rows == nil {
+		return 0, nil
 	}
-	return 0, nil
+	defer rows.Settle()
+	defer q.fields.Reset(nil)
+	s.Bench.Begin(rows.Record, rows.Groups, s.Now)
+	in := Input{Index: input, Batch: rows, Branches: []keyed.Branch{b}}
+	order := q.sortOrder(rows.Rows(), machine.SortColumns(s, &in))
+
+	// The first rows need no block. They only get a subkey before those of the others, for putBack.
+	q.fields.Reset(rows.Record.Columns())
+	count := q.countFirstRows(order, limits.rows)
+	first := q.copyRows(s, order[:count])
+	q.counter = 0 // it must not wrap among sorted blocks
+	q.takenFrom = q.appendNextSubkey(q.takenFrom[:0], s, side, sortedBlock)
+	q.putSorted(s, b, side, order[count:])
+	if s.Err != nil {
+		releaseColumns(first)
+		return 0, nil
+	}
+	return input, newQueuedBatch(s, b, schema, first, count)
 }
 
 // sortOverhead is about the bytes that sorting takes for a row, beside its columns.
@@ -186,9 +210,13 @@ func (q *loadQueue) findHead(s *Step) (_ keyed.Branch, found bool) {
 // removeBlocks removes the block at q.takenFrom, and those of its side and kind that follow, until it
 // has reached a limit. It returns their rows, or sets s.Err and returns nil.
 func (q *loadQueue) removeBlocks(s *Step, b keyed.Branch, schema *arrow.Schema, maxRows, maxBytes int) *batch.Batch {
-	if q.decoded != schema {
-		q.decoder, q.decoded = rowcodec.NewSchemaDecoder(schema), schema
+	if q.decoders == nil {
+		q.decoders = make(map[*arrow.Schema]*rowcodec.Decoder)
 	}
+	if q.decoders[schema] == nil {
+		q.decoders[schema] = rowcodec.NewSchemaDecoder(schema)
+	}
+	q.decoder = q.decoders[schema]
 	decoder := q.decoder
 	end := PrefixEnd(bytes.Clone(q.takenFrom[:2]))
 	s.Scan(b, tableLoadQueue, nil, end, false, func(subkey, value []byte) bool {
@@ -221,34 +249,66 @@ func newQueuedBatch(s *Step, b keyed.Branch, schema *arrow.Schema, columns []arr
 	return batch.New(record, s.State.Key(b), lineage.Lineage{}, times, times)
 }
 
-// putSorted stores the rows of an input in the order of some columns, which it releases.
-func (q *loadQueue) putSorted(s *Step, side model.Side, in *Input, sortColumns []arrow.Array) {
-	defer releaseColumns(sortColumns)
+// sortOrder returns the rows of some columns in the order of their values. It releases the columns.
+func (q *loadQueue) sortOrder(rows int, columns []arrow.Array) []uint32 {
+	defer releaseColumns(columns)
 	defer q.fields.Reset(nil)
-	count := in.Batch.Rows()
-	q.fields.Reset(sortColumns)
-	keys := make([]byte, 0, count*WordSize)
-	bounds := make([]int, count+1)
-	for row := range count {
+	q.fields.Reset(columns)
+	keys, bounds := slices.Grow(q.sortKeys[:0], rows*WordSize), append(slices.Grow(q.keyBounds[:0], rows+1), 0)
+	for row := range rows {
 		keys = ShortenKey(q.fields.AppendShortKey(keys, row), len(keys))
-		bounds[row+1] = len(keys)
+		bounds = append(bounds, len(keys))
 	}
-	order := keyed.KeyOrder(keys, bounds)
+	if rows <= loadStepRows && len(keys) <= maxTakenBytes {
+		q.sortKeys, q.keyBounds = keys, bounds
+	}
+	return keyed.KeyOrder(keys, bounds)
+}
 
-	// A block has ascending rows, so they are copied in their new order first.
-	q.fields.Reset(in.Batch.Record.Columns())
-	if err := q.decoder.CopyRows(&q.fields, order); err != nil {
+// countFirstRows returns how many rows of q.fields form a batch if they are taken in an order. That is at
+// least one.
+func (q *loadQueue) countFirstRows(order []uint32, maxRows int) int {
+	count := min(len(order), maxRows)
+	if q.fields.Bytes(0, len(order)) <= maxTakenBytes {
+		return count
+	}
+	size := 0
+	for i, row := range order[:count] {
+		size += q.fields.Bytes(int(row), int(row)+1)
+		if size >= maxTakenBytes {
+			return i + 1
+		}
+	}
+	return count
+}
+
+// copyRows returns the columns of some rows of q.fields, which the caller releases. It returns nil if it
+// sets s.Err.
+func (q *loadQueue) copyRows(s *Step, rows []uint32) []arrow.Array {
+	if err := q.decoder.CopyRows(&q.fields, rows); err != nil {
 		s.Err = err
+		return nil
+	}
+	return q.decoder.Finish(s.Bench.Alloc())
+}
+
+// putSorted stores rows of q.fields as sorted blocks. It overwrites rows, and resets q.fields.
+func (q *loadQueue) putSorted(s *Step, b keyed.Branch, side model.Side, rows []uint32) {
+	if len(rows) == 0 {
 		return
 	}
-	columns := q.decoder.Finish(s.Bench.Alloc())
+	// A block has ascending rows, so they are copied in their new order first.
+	columns := q.copyRows(s, rows)
 	defer releaseColumns(columns)
-	q.fields.Reset(columns)
-	for i := range order {
-		order[i] = uint32(i)
+	if s.Err != nil {
+		return
 	}
-	q.counter = 0 // it must not wrap among sorted blocks
-	q.putBlocks(s, in.Branches[0], side, sortedBlock, order)
+	q.fields.Reset(columns)
+	defer q.fields.Reset(nil)
+	for i := range rows {
+		rows[i] = uint32(i)
+	}
+	q.putBlocks(s, b, side, sortedBlock, rows)
 }
 
 // RetainColumns returns the columns with the given indexes, and adds a reference to each.

@@ -50,8 +50,11 @@ func (s *Tables) CommitDue() bool {
 func (s *Tables) Growth() int64 { return s.arena.bytes - s.growth.base + int64(s.arena.rewrittenBytes) }
 
 // HasRoom reports whether the lane could double its memory without spilling.
-func (s *Tables) HasRoom() bool {
-	return s.config.Log == nil || !s.spill.active && 2*s.memory() <= s.allowance()
+func (s *Tables) HasRoom() bool { return s.CanGrow(2) }
+
+// CanGrow reports whether the lane could multiply its memory by a factor without spilling.
+func (s *Tables) CanGrow(factor int64) bool {
+	return s.config.Log == nil || !s.spill.active && factor*s.memory() <= s.allowance()
 }
 
 // reclaimLimit returns the bytes of records that a commit may move. Chunks that were filled together

@@ -78,11 +78,13 @@ func (l *leaf) slice(from, to int) *leaf {
 	for _, s := range l.spans[from:to] {
 		size += int(s.to - s.from)
 	}
-	n := &leaf{data: make([]byte, 0, size+size/4), spans: make([]span, 0, (to-from)*5/4)}
-	for i := from; i < to; i++ {
-		n.insert(i-from, l.key(i))
+	data, spans := make([]byte, 0, size+size/4), make([]span, 0, (to-from)*5/4)
+	for _, s := range l.spans[from:to] {
+		start := uint32(len(data))
+		data = append(data, l.data[s.from:s.to]...)
+		spans = append(spans, span{start, uint32(len(data))})
 	}
-	return n
+	return &leaf{data: data, spans: spans}
 }
 
 func (l *leaf) insert(pos int, key []byte) {
