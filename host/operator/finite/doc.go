@@ -6,7 +6,8 @@
 // handle one column at a time, and keep plain arrays in memory. Their results equal those of the machines.
 //
 // An Operator takes the plan of a node and its rows, and knows nothing of where those come from. It never spills:
-// it reports its memory to a Host, which may fail it and divide the input by key.
+// it reports its memory to a Host, which may fail it and divide the input by key. A SortedWindow then computes window
+// functions over rows that the caller has sorted on disk.
 //
 // The package takes and returns Arrow columns. It does not count references, so columns must come from an
 // allocator that leaves them to the garbage collector, and must not change while an operator has them.

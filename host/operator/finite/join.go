@@ -24,6 +24,9 @@ const left, right = 0, 1
 
 var sideRecords = [...]expr.RecordID{left: expr.RecordLeft, right: expr.RecordRight}
 
+// immediateRows is the number of probing rows that never wait in a lookupBlock.
+const immediateRows = 1 << 16
+
 // joinOperation names ON in failures.
 const joinOperation = "join_on"
 
@@ -138,7 +141,7 @@ func (j *join) Add(_ context.Context, input int, rows arrow.RecordBatch) error {
 func (j *join) addProbing(rows arrow.RecordBatch, keys []arrow.Array) error {
 	table := &j.table.keys
 	j.probedRows += int(rows.NumRows())
-	if j.probedRows < minParallelRows || !suitsLookupBlock(table) {
+	if j.probedRows < immediateRows || !suitsLookupBlock(table) {
 		numbers := resized(j.keys, int(rows.NumRows()))
 		table.Find(keys, numbers)
 		j.beginProbing(lookupBatch{rows, keys, numbers})
@@ -147,7 +150,7 @@ func (j *join) addProbing(rows arrow.RecordBatch, keys []arrow.Array) error {
 	if j.block.add(table, rows, keys) {
 		j.findBlock()
 	}
-	return j.host.ResizeState(j.table.bytesWith(0) + j.block.bytes)
+	return j.host.ResizeBuffers(j.block.bytes)
 }
 
 func (j *join) findBlock() {

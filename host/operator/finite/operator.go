@@ -41,8 +41,9 @@ type Host interface {
 	// ResizeState sets the estimated bytes of the operator's state, usually before that grows. Dividing the input
 	// by its key would reduce them. After an error, the operator fails without allocating.
 	ResizeState(bytes int64) error
-	// ResizeFrames is like ResizeState for the rows that a window function reads for one result.
-	ResizeFrames(bytes int64) error
+	// ResizeBuffers is like ResizeState for memory that dividing the input would not reduce: the rows that a window
+	// function reads for one result, and the batches that wait for their lookups.
+	ResizeBuffers(bytes int64) error
 }
 
 // A RowError reports the failure of a row or a group, which a machine would pass to its error policy.

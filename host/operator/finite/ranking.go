@@ -168,7 +168,7 @@ func (r *ranking) End(ctx context.Context, _ int) error {
 			r.ranks[i] = counter.next(boundary)
 		}
 	} else {
-		reserve := func(bytes int) error { return r.host.ResizeFrames(int64(bytes)) }
+		reserve := func(bytes int) error { return r.host.ResizeBuffers(int64(bytes)) }
 		r.over = r.rules.NewCalls(r.plan, sortedRowsOf(columns, boundaries), reserve)
 	}
 	return r.host.ResizeState(bytesOf(columns, 0, r.end) + int64(len(boundaries)+8*len(r.ranks)))
@@ -197,7 +197,7 @@ func (r *ranking) compute(maxRows int) ([]arrow.Array, error) {
 	if err != nil {
 		return nil, err
 	}
-	return computed, r.host.ResizeFrames(int64(r.over.FrameBytes()))
+	return computed, r.host.ResizeBuffers(int64(r.over.FrameBytes()))
 }
 
 // A rankCounter ranks sorted rows.

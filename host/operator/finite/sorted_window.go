@@ -15,7 +15,7 @@ import (
 )
 
 // A SortedWindow computes window functions for a caller that has sorted the rows, such as on disk. It keeps only the
-// batches that the frame of the current row reaches, and reports those to Host.ResizeFrames.
+// batches that the frame of the current row reaches, and reports those to Host.ResizeBuffers.
 type SortedWindow struct {
 	plan  *model.Ranker
 	rules RankingRules
@@ -82,7 +82,7 @@ func (w *SortedWindow) reserve(frameBytes int) error {
 		w.rowBytes -= w.batchBytes[0]
 		w.batchBytes = w.batchBytes[1:]
 	}
-	return w.host.ResizeFrames(w.frameBytes + w.rowBytes)
+	return w.host.ResizeBuffers(w.frameBytes + w.rowBytes)
 }
 
 // readBatch implements SortedRows.read.

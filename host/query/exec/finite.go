@@ -21,8 +21,8 @@ type finiteDriver struct {
 	*operatorCursor
 	// operator is nil once it has finished.
 	operator finite.Operator
-	// frameBytes and resultBytes are reserved as buffers.
-	frameBytes, resultBytes int64
+	// bufferBytes and resultBytes are reserved as buffers.
+	bufferBytes, resultBytes int64
 }
 
 func (c *operatorCursor) newFiniteDriver() *finiteDriver {
@@ -53,7 +53,7 @@ func (d *finiteDriver) step() (arrow.RecordBatch, error) {
 		return nil, err
 	case result == nil && len(d.unread) == 0:
 		d.operator = nil
-		return nil, cmp.Or(d.ResizeState(0), d.ResizeFrames(0), d.run.resizeBuffer(&d.resultBytes, 0))
+		return nil, cmp.Or(d.ResizeState(0), d.ResizeBuffers(0), d.run.resizeBuffer(&d.resultBytes, 0))
 	case result == nil:
 		return nil, d.readInput()
 	case result.Rows == 0:
@@ -105,7 +105,7 @@ func (d *finiteDriver) ResizeState(bytes int64) error {
 	return d.run.reserve(growth)
 }
 
-// ResizeFrames implements finite.Host.
-func (d *finiteDriver) ResizeFrames(bytes int64) error {
-	return d.run.resizeBuffer(&d.frameBytes, bytes)
+// ResizeBuffers implements finite.Host.
+func (d *finiteDriver) ResizeBuffers(bytes int64) error {
+	return d.run.resizeBuffer(&d.bufferBytes, bytes)
 }

@@ -233,6 +233,8 @@ func TestFiniteWindowFunctions(t *testing.T) {
 			"FROM (SELECT *, repeat(id::TEXT, 300) AS s FROM a) WINDOW w AS (ORDER BY id // 3)",
 		"SELECT id, md5(s), rank() OVER w, lag(v) OVER w "+
 			"FROM (SELECT *, repeat(id::TEXT, 300) AS s FROM a) WINDOW w AS (PARTITION BY id // 5 ORDER BY n)",
+		"SELECT id, md5(s), rank() OVER w, dense_rank() OVER w "+
+			"FROM (SELECT *, repeat(id::TEXT, 300) AS s FROM a) WINDOW w AS (ORDER BY id // 1500)",
 		"SELECT row_number() OVER () FROM a",
 		"SELECT id, lag(v) OVER (ORDER BY id) FROM empty",
 		"FROM (FROM empty ORDER BY v LIMIT 3)",
@@ -273,7 +275,8 @@ func TestFiniteJoins(t *testing.T) {
 	}
 	c.compareRows(
 		"SELECT count(*) FROM a, b",
-		"SELECT a.id, b.id FROM a LEFT JOIN b ON a.n > 5", // the pairs of a row span two results
+		"SELECT a.id, b.id FROM a FULL JOIN b ON a.id % 3 = b.id % 3 AND a.n = b.n", // both have nulls in the second key
+		"SELECT a.id, b.id FROM a LEFT JOIN b ON a.n > 5",                           // the pairs of a row span two results
 		"SELECT id, md5(s || a.id) FROM a LEFT JOIN (SELECT n, repeat(id::TEXT, 2000) AS s FROM b) USING (n)",
 		"SELECT id FROM a WHERE k IN (SELECT v FROM b)",
 	)
@@ -334,6 +337,17 @@ func TestFiniteOperatorsOnAllCores(t *testing.T) {
 		if got != want {
 			t.Errorf("%s has other rows, or another order, on several cores", text)
 		}
+	}
+}
+
+// The lookup block begins after the first results, when the query can no longer restart. It must not fail the query
+// at any limit, not even one that the hash table just fits.
+func TestLookupBlockFitsAnyLimit(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(3))
+	s := newShop(t)
+	const text = "SELECT k FROM (SELECT i % 37001 AS k FROM range(100000) t(i)) x ANTI JOIN range(1, 37001) y(j) ON k = j"
+	for s.executor.MemoryLimit = 768 << 10; s.executor.MemoryLimit < 4<<20; s.executor.MemoryLimit += s.executor.MemoryLimit / 8 {
+		s.expect(text, "0 0 0")
 	}
 }
 

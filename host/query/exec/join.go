@@ -28,7 +28,7 @@ type lookup struct {
 	fields, columns []int
 }
 
-// chooseStoredSide returns the side of a join that the machine gets first, and so must store. The rows of the
+// chooseStoredSide returns the side of a join that its operator gets first, and so must store. The rows of the
 // other pass through it. There are no statistics, so it reads ahead on both sides until one ends.
 func (c *operatorCursor) chooseStoredSide(join *model.Joiner) (int, error) {
 	var sides [2]*spool

@@ -38,7 +38,7 @@ func (r *run) sortedWindow(stage *sqlapi.Stage, inputs []cursor) cursor {
 			return nil, host.convertError(err)
 		}
 		if result == nil {
-			return nil, cmp.Or(host.ResizeFrames(0), r.resizeBuffer(&host.resultBytes, 0))
+			return nil, cmp.Or(host.ResizeBuffers(0), r.resizeBuffer(&host.resultBytes, 0))
 		}
 		if err := r.resizeBuffer(&host.resultBytes, resultBytes(result)); err != nil {
 			return nil, err
