@@ -56,6 +56,9 @@ func Run(ctx context.Context, c Config, out io.Writer) error {
 	if err != nil {
 		return err
 	}
+	if plan.HasUnorderedLimit() { // the view would report the failures of the rows beyond it
+		return errNeedsView
+	}
 	output, err := newOutput(c, plan.Schema(), out)
 	if err != nil {
 		return err

@@ -3,6 +3,8 @@
 package exec
 
 import (
+	"slices"
+
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/model/sqlparts"
@@ -35,6 +37,12 @@ func (e *Executor) PrepareView(
 	}
 	p.describe(nil, request{})
 	return p, nil
+}
+
+// HasUnorderedLimit reports whether the query has a LIMIT that takes any rows. The steps before that then skip the
+// rest of their input.
+func (p *Plan) HasUnorderedLimit() bool {
+	return slices.ContainsFunc(p.compiled.Stages, func(stage *sqlapi.Stage) bool { return stage.Kind == sqlapi.StageLimit })
 }
 
 // Scans returns how often the query reads a relation, unless it restarts, and the fields that it reads. Those

@@ -121,6 +121,8 @@ func TestQueryPrintsWhatItsViewWould(t *testing.T) {
 
 		// Expressions that fail.
 		{false, "SELECT k, sum(CAST(if(id = 5, name, '1') AS INT)) FROM 'sales.csv' GROUP BY k", nil},
+		{false, "SELECT count(*) FROM (SELECT id FROM 'sales.csv' s JOIN 'kinds.csv' d USING (k) " +
+			"WHERE CAST(if(id > 8900, name, '1') AS INT) + length(kind) > 0 LIMIT 10)", []string{"--strict"}},
 		{false, "SELECT max(id) FROM 'sales.csv' WHERE id = 2 AND k + 9223372036854775807 > 0", nil},
 
 		// Rows that depend on time or chance.
