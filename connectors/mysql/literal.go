@@ -232,6 +232,9 @@ func (c *catalogColumn) appendLiteral(dst []byte, values arrow.Array, row int) [
 	text, isNumber := scalarText(values, row)
 	if c.takesTimeText {
 		text = strings.TrimSuffix(text, "+00")
+		if t, ok := sinkrows.ParseTime(text); ok && strings.Contains(text, "T") { // the server rejects RFC 3339
+			text = t.Format("2006-01-02 15:04:05.999999")
+		}
 	}
 	if c.dataType == "decimal" && !isNumber { // a string might be compared as a DOUBLE
 		n, _ := jsontext.Number([]byte(text))

@@ -13,15 +13,20 @@ import (
 // NoSuchTime is the reason for a text that ParseTime rejects.
 const NoSuchTime = "is not a time of the years 1 to 9999"
 
-// ParseTime reads a date or timestamp in UTC, as PostgreSQL or MySQL prints it. ok is false for what
-// only one of them has, such as infinity, a year BC or 0000-00-00.
+// ParseTime reads a date or timestamp in UTC, as PostgreSQL or MySQL prints it, or in RFC 3339, as
+// other connectors send it. ok is false for what only one of those servers has, such as infinity, a
+// year BC or 0000-00-00.
 func ParseTime(text string) (_ time.Time, ok bool) {
 	layout := time.DateTime
-	if len(text) == len(time.DateOnly) {
+	switch {
+	case len(text) == len(time.DateOnly):
 		layout = time.DateOnly
+	case strings.Contains(text, "T"):
+		layout = time.RFC3339
 	}
 	t, err := time.Parse(layout, strings.TrimSuffix(text, "+00"))
-	return t, err == nil && t.Year() > 0
+	t = t.UTC()
+	return t, err == nil && t.Year() > 0 && t.Year() <= 9999
 }
 
 // IsTimeText reports whether value i of a target, which may be nil, is the text of a date or timestamp.
