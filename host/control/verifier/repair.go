@@ -9,9 +9,7 @@ import (
 	"slices"
 
 	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/apache/arrow-go/v18/arrow/memory"
 
-	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/query"
 	"github.com/nervix-go/nervix/plugins/rowsum"
@@ -64,6 +62,9 @@ func (t *table) repairTarget(ctx context.Context, found *differences, deletes bo
 }
 
 func (r *repairer) repair(ctx context.Context, keys []string) error {
+	if err := r.deleteUnfitKeys(ctx, keys); err != nil {
+		return err
+	}
 	for round := 0; round < maxRewrites && len(keys) > 0; round++ {
 		written, err := r.write(ctx, keys)
 		if err != nil {
@@ -92,14 +93,7 @@ func (r *repairer) write(ctx context.Context, keys []string) (map[string]digest,
 	absent := r.keyColumns(slices.DeleteFunc(slices.Clone(keys), func(key string) bool {
 		return written[key].rows > 0 || r.hasNull(key) && !r.emitter.Sink.Target.Rekeyed
 	}))
-	var columns []arrow.Array
-	for i := range r.fields {
-		columns = append(columns, batch.Nulls(r.columnType(i), absent[0].Len(), memory.DefaultAllocator))
-	}
-	for i, at := range r.scan.Key {
-		columns[at] = absent[i]
-	}
-	if err := r.sink.publish(columns, true); err != nil {
+	if err := r.sink.publish(r.deleteRows(absent), true); err != nil {
 		return nil, err
 	}
 	return written, r.sink.commit()
