@@ -10,6 +10,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/nspl/parse"
 	"github.com/nervix-go/nervix/host/sql/plan"
 	"github.com/nervix-go/nervix/host/sql/sqlapi"
 	"github.com/nervix-go/nervix/plugins/descriptor"
@@ -71,6 +72,9 @@ func capturedTable(t *plan.Table) descriptor.CapturedTable {
 		}
 		isKey := slices.Contains(t.Key, i)
 		mirrored := def.MirroredColumn(i)
+		if !captured.Mirrored {
+			mirrored.SourceType = sampledType(def, column)
+		}
 		decoded, sent := t.Decoded[len(captured.Columns)], column.Type
 		if column.SourceTyped {
 			sent = decoded.Type.Type
@@ -83,6 +87,24 @@ func capturedTable(t *plan.Table) descriptor.CapturedTable {
 		})
 	}
 	return captured
+}
+
+// sampledType returns the source type that a sample has given a column of LIKE SOURCE, or "" for any
+// other column. The connector needs it to encode the values as a sink of its own kind will decode them.
+func sampledType(def *ast.CreateTable, column ast.TableColumn) string {
+	if def.Like == nil || def.Inferred == nil || !def.Inferred.Sampled {
+		return ""
+	}
+	for _, inferred := range def.Inferred.Columns {
+		if inferred.Name != column.Name.Text {
+			continue
+		}
+		typ, errs := parse.SQLType(inferred.Type)
+		if len(errs) == 0 && typ.Equal(column.Type) {
+			return inferred.SourceType
+		}
+	}
+	return ""
 }
 
 func scaleOf(t types.Type) *int {
