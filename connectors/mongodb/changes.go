@@ -155,33 +155,32 @@ func (r *reader) apply(ctx context.Context, e event) error {
 	case len(e.uuid) > 0 && r.place.incarnations[hashName(e.collection)] != crc32.ChecksumIEEE(e.uuid):
 		// The snapshot of the present collection may be written already.
 	case e.operation == "delete":
-		c.Delete(c.rowOf(e.key))
+		c.delete(e.key)
 	case len(e.document) > 0: // an update has none if a delete follows
-		c.Upsert(c.rowOf(e.document))
+		c.upsert(e.document)
 	}
 	return nil
 }
 
-// incarnations maps a hash of the name of each followed collection to one of its UUID, or to 0 if it is
-// missing. The UUID changes if the collection is replaced, as by a restore, or if the client gets another server.
-type incarnations map[uint32]uint32
+// collectionMap maps a hash of the name of a collection to a number, and has a compact encoding for cursors.
+type collectionMap map[uint32]uint32
 
 func hashName(collection string) uint32 { return crc32.ChecksumIEEE([]byte(collection)) }
 
-func (in incarnations) encode() (encoded []byte) {
-	for _, name := range slices.Sorted(maps.Keys(in)) {
-		encoded = binary.LittleEndian.AppendUint64(encoded, uint64(name)<<32|uint64(in[name]))
+func (m collectionMap) encode() (encoded []byte) {
+	for _, name := range slices.Sorted(maps.Keys(m)) {
+		encoded = binary.LittleEndian.AppendUint64(encoded, uint64(name)<<32|uint64(m[name]))
 	}
 	return encoded
 }
 
-func decodeIncarnations(encoded []byte) incarnations {
-	in := incarnations{}
+func decodeCollectionMap(encoded []byte) collectionMap {
+	m := collectionMap{}
 	for ; len(encoded) >= 8; encoded = encoded[8:] {
 		word := binary.LittleEndian.Uint64(encoded)
-		in[uint32(word>>32)] = uint32(word)
+		m[uint32(word>>32)] = uint32(word)
 	}
-	return in
+	return m
 }
 
 // listCollections requests a snapshot of each collection that has been replaced. One that is missing keeps
@@ -197,7 +196,7 @@ func (r *reader) listCollections(ctx context.Context) error {
 			present[c.Name] = crc32.ChecksumIEEE(c.UUID.Data)
 		}
 	}
-	next := incarnations{}
+	next := collectionMap{}
 	for name, c := range r.collections {
 		former, wasFollowed := r.place.incarnations[hashName(name)]
 		current, exists := present[name]

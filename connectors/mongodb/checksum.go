@@ -4,7 +4,6 @@ package main
 
 import (
 	"context"
-	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"slices"
@@ -62,10 +61,9 @@ func checksum(ctx context.Context, r sdk.ChecksumRequest) (page descriptor.Check
 	if cursor := r.Scan.Cursor; len(cursor) > 0 {
 		after = bson.RawValue{Type: bson.Type(cursor[0]), Value: cursor[1:]}
 	}
-	entries, texts := rowsum.NewPageBuilder(r.Scan), make([][]byte, len(r.Scan.Columns))
+	entries, texts := rowsum.NewPageBuilder(r.Scan), newRowTexts(r.Scan.Columns)
 	last, err := scan(ctx, db.Collection(name), after, r.Scan.Limit, func(document bson.Raw) (full bool) {
-		setTexts(texts, r.Scan.Columns, document)
-		return entries.Add(texts)
+		return entries.Add(texts.of(document))
 	})
 	page.Entries = entries.Finish()
 	if !last.IsZero() {
@@ -88,30 +86,59 @@ func tokenTime(token bson.Raw) uint64 {
 	return position
 }
 
-// setTexts sets the text that package rowsum expects for each column of a document.
-func setTexts(texts [][]byte, columns []descriptor.SourceColumn, document []byte) {
-	clear(texts)
-	extraAt := slices.IndexFunc(columns, func(c descriptor.SourceColumn) bool { return c.SourceType == typeExtra })
-	extra := []byte{'{'}
-	for name, value := range fieldsOf(document) {
-		at := slices.IndexFunc(columns, func(c descriptor.SourceColumn) bool { return c.Name == string(name) })
-		switch {
-		case at >= 0 && at != extraAt:
-			texts[at] = textOf(value, columns[at].Type)
-		case extraAt >= 0:
-			extra = appendExtended(appendName(extra, name), value)
-		}
-	}
-	if len(extra) > 1 {
-		texts[extraAt] = append(extra, '}')
-	}
+// rowTexts converts documents into the texts that package rowsum expects.
+type rowTexts struct {
+	layout
+	scanned []descriptor.SourceColumn
+	// indexes has the place in scanned and texts of each column.
+	indexes map[string]int
+	texts   [][]byte
 }
 
-// textOf returns nil for null.
-func textOf(v bsoncore.Value, sqlType string) []byte {
+func newRowTexts(scanned []descriptor.SourceColumn) *rowTexts {
+	t := &rowTexts{
+		columns: map[string]*column{}, scanned: scanned, indexes: map[string]int{}, texts: make([][]byte, len(scanned)),
+	}
+	// Only describe gives the key such an ID. The source types of another system mean nothing here.
+	isInferred := slices.ContainsFunc(scanned, func(c descriptor.SourceColumn) bool { return c.ID == idField })
+	for i, c := range scanned {
+		t.indexes[c.Name] = i
+		switch {
+		case isInferred && c.SourceType == typeExtra:
+			t.hasExtra = true
+		case isInferred:
+			t.columns[c.Name] = &column{name: c.Name, typ: typeNamed(c.SourceType)}
+		default:
+			t.columns[c.Name] = &column{name: c.Name}
+		}
+	}
+	return t
+}
+
+// of returns the text of each column, or nil for null. The result is valid until the next call.
+func (t *rowTexts) of(document []byte) [][]byte {
+	clear(t.texts)
+	extra := t.split(nil, document, func(c *column, _ []byte, v bsoncore.Value) {
+		if c != nil {
+			at := t.indexes[c.name]
+			t.texts[at] = checksumText(c, t.scanned[at].Type, v)
+		}
+	})
+	if len(extra) > 0 {
+		t.texts[t.indexes[extraColumn]] = extra
+	}
+	return t.texts
+}
+
+// checksumText returns nil for null. The text of an unfit value equals no value of its column.
+func checksumText(c *column, sqlType string, v bsoncore.Value) []byte {
 	switch {
-	case typeOf(v) == "":
+	case c.typ != nil && c.isKey() && (c.typ.isText() || !c.fits(v)):
+		return c.typ.keyText(v)
+	case kindOf(v) == 0:
 		return nil
+	case c.typ != nil && !c.fits(v):
+		return []byte(unfitJSON)
 	case v.Type == bsoncore.TypeBinary && sqlType == "BLOB":
 		_, data := v.Binary()
 		return data
@@ -125,9 +152,5 @@ func textOf(v bsoncore.Value, sqlType string) []byte {
 		}
 		return append(list, ']')
 	}
-	text := appendColumn(nil, v)
-	if len(text) > 0 && text[0] == '"' {
-		text, _ = jsontext.AppendUnquote([]byte{}, text) // appendColumn has quoted it
-	}
-	return text
+	return textOf(v)
 }

@@ -24,6 +24,9 @@ import (
 const (
 	// selectionTimeout is how long a request waits for a primary, unless the URL has its own limit.
 	selectionTimeout = 10 * time.Second
+	// The driver gives up on a frozen server after heartbeatInterval and twice connectTimeout. The URL
+	// may set both.
+	heartbeatInterval, connectTimeout = 2 * time.Second, 5 * time.Second
 	// closeTimeout bounds the requests that only free resources of the server.
 	closeTimeout = time.Second
 )
@@ -32,7 +35,8 @@ const (
 // mirror has a sink for each table.
 type database struct {
 	*mongo.Database
-	addr string
+	addr         string
+	observations observations
 	// users is guarded by databases.
 	users int
 }
@@ -58,7 +62,8 @@ func openDatabase(addr string) (*database, error) {
 	defer databases.Unlock()
 	if databases.byAddr[addr] == nil {
 		client, err := mongo.Connect(options.Client().
-			SetAppName("nervix").SetServerSelectionTimeout(selectionTimeout).ApplyURI(addr).
+			SetAppName("nervix").SetServerSelectionTimeout(selectionTimeout).
+			SetHeartbeatInterval(heartbeatInterval).SetConnectTimeout(connectTimeout).ApplyURI(addr).
 			SetReadPreference(readpref.Primary()).SetReadConcern(readconcern.Majority()).
 			SetWriteConcern(writeconcern.Majority()))
 		if err != nil {

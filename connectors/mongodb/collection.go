@@ -3,72 +3,141 @@
 package main
 
 import (
+	"bytes"
+	"slices"
 	"strings"
 
+	"go.mongodb.org/mongo-driver/v2/x/bsonx/bsoncore"
+
+	"github.com/nervix-go/nervix/plugins/descriptor"
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
 
-// maxSurprises bounds collection.surprises.
-const maxSurprises = 1000
-
-// collection converts the documents of a followed collection into the rows of its table.
+// collection converts the documents of a followed collection into the rows of its SQL tables.
 type collection struct {
 	*sdk.Table
-	// sourceTypes has the expected type of each column, which is empty unless a mirror has declared it.
-	// foldedNames has their names in lower case.
-	sourceTypes map[string]string
-	foldedNames map[string]bool
-	hasExtra    bool
+	tables []*table
+	// observers has those of the tables with inferred columns.
+	observers []*observer
 	// hasOtherKey means that some table is not keyed by _id, which is all that a delete has.
 	hasOtherKey bool
-	// surprises has the fields and types that the columns did not expect. Each may lead to another column.
-	surprises map[surprise]bool
+	// declaredKeyType encodes an _id that the user has declared as a VARCHAR. It is nil until
+	// the first _id whose text depends on it, and is chosen so that this one gets its plain text.
+	declaredKeyType *columnType
+}
+
+// table is a SQL table that follows a collection.
+type table struct {
+	*sdk.Table
+	layout
+	collection *collection
+	// declaredNames has the lower-case names of the columns without an inferred type. They match a
+	// field in any case.
+	declaredNames      map[string]bool
+	hasDeclaredTextKey bool
+	// observer is nil unless the columns are inferred.
+	observer *observer
 
 	row, extra []byte
 }
 
-type surprise struct{ field, sourceType string }
-
-func newCollection(t *sdk.Table) *collection {
-	c := &collection{
-		Table: t, sourceTypes: map[string]string{}, foldedNames: map[string]bool{}, surprises: map[surprise]bool{},
-	}
-	for _, column := range t.Columns() {
-		c.hasOtherKey = c.hasOtherKey || column.Key && column.Name != idField
-		if column.Name == extraColumn {
-			c.hasExtra = true
-			continue
+func newCollection(followed *sdk.Table) *collection {
+	c := &collection{Table: followed}
+	for _, part := range followed.Split() {
+		t := newTable(c, part)
+		c.tables = append(c.tables, t)
+		if t.observer != nil {
+			c.observers = append(c.observers, t.observer)
 		}
-		c.sourceTypes[column.Name] = column.SourceType
-		c.foldedNames[strings.ToLower(column.Name)] = true
 	}
+	c.hasOtherKey = slices.ContainsFunc(followed.Columns(), func(c descriptor.CapturedColumn) bool {
+		return c.Key && c.Name != idField
+	})
 	return c
 }
 
-// rowOf returns the JSON of a document. It is valid until the next call.
-func (c *collection) rowOf(document []byte) []byte {
-	row, extra := append(c.row[:0], '{'), append(c.extra[:0], '{')
-	for name, value := range fieldsOf(document) {
-		expected, isColumn := c.sourceTypes[string(name)]
-		if isColumn || c.foldedNames[strings.ToLower(string(name))] {
-			row = appendColumn(appendName(row, name), value)
-		}
-		if !isColumn && c.hasExtra {
-			extra = appendExtended(appendName(extra, name), value)
-		}
-		if actual := typeOf(value); actual != expected && actual != "" {
-			c.noteSurprise(name, actual)
-		}
+func (c *collection) upsert(document []byte) {
+	for _, t := range c.tables {
+		t.Upsert(t.rowOf(document))
 	}
-	if len(extra) > 1 {
-		row = append(append(appendName(row, []byte(extraColumn)), extra...), '}')
-	}
-	c.row, c.extra = append(row, '}'), extra
-	return c.row
 }
 
-func (c *collection) noteSurprise(field []byte, sourceType string) {
-	if len(c.surprises) < maxSurprises && !c.surprises[surprise{string(field), sourceType}] {
-		c.surprises[surprise{string(field), sourceType}] = true
+func (c *collection) delete(key []byte) {
+	for _, t := range c.tables {
+		t.Delete(t.rowOf(key))
+	}
+}
+
+// keyTypeFor returns declaredKeyType, and first sets it if the text of an _id depends on it.
+func (c *collection) keyTypeFor(id bsoncore.Value) *columnType {
+	if c.declaredKeyType != nil {
+		return c.declaredKeyType
+	}
+	own, other := typeFor(allKinds), typeFor(kindString)
+	if id.Type == bsoncore.TypeString {
+		own, other = other, own
+	}
+	if !bytes.Equal(own.keyText(id), other.keyText(id)) {
+		c.declaredKeyType = own
+	}
+	return own
+}
+
+func newTable(c *collection, part *sdk.Table) *table {
+	t := &table{Table: part, collection: c, columns: map[string]*column{}, declaredNames: map[string]bool{}}
+	isInferred := slices.ContainsFunc(part.Columns(), func(c descriptor.CapturedColumn) bool {
+		return c.SourceType == typeExtra
+	})
+	if isInferred {
+		t.observer = newObserver()
+	}
+	for _, captured := range part.Columns() {
+		if captured.Name == extraColumn {
+			t.hasExtra = true
+			continue
+		}
+		if t.columns[captured.Name] != nil { // a mirror has added it for the text of the values
+			continue
+		}
+		added := &column{name: captured.Name}
+		t.columns[added.name] = added
+		isTextKey := added.isKey() && captured.Form == descriptor.FormText
+		if captured.SourceType != "" || isInferred && isTextKey { // the guessed key has no source type
+			added.typ = typeNamed(captured.SourceType)
+		}
+		switch {
+		case added.typ == nil:
+			t.declaredNames[strings.ToLower(added.name)] = true
+			t.hasDeclaredTextKey = t.hasDeclaredTextKey || isTextKey
+		case isInferred:
+			added.seen = added.typ.implies
+			t.observer.add(added)
+		}
+	}
+	return t
+}
+
+// rowOf returns the JSON of a document. It is valid until the next call.
+func (t *table) rowOf(document []byte) []byte {
+	t.row = append(t.row[:0], '{')
+	t.extra = t.split(t.extra[:0], document, t.addField)
+	if len(t.extra) > 0 {
+		t.row = append(appendName(t.row, []byte(extraColumn)), t.extra...)
+	}
+	t.row = append(t.row, '}')
+	return t.row
+}
+
+func (t *table) addField(c *column, name []byte, v bsoncore.Value) {
+	if t.observer != nil {
+		t.observer.observe(c, name, v)
+	}
+	switch {
+	case c != nil && c.isKey() && t.hasDeclaredTextKey:
+		t.row = appendKey(appendName(t.row, name), t.collection.keyTypeFor(v), v)
+	case c != nil:
+		t.row = c.appendJSON(appendName(t.row, name), v)
+	case len(t.declaredNames) > 0 && t.declaredNames[strings.ToLower(string(name))]:
+		t.row = appendColumn(appendName(t.row, name), v)
 	}
 }

@@ -6,97 +6,23 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 
 	"go.mongodb.org/mongo-driver/v2/bson"
 	"go.mongodb.org/mongo-driver/v2/mongo"
 	"go.mongodb.org/mongo-driver/v2/mongo/options"
-	"go.mongodb.org/mongo-driver/v2/x/bsonx/bsoncore"
 
 	"github.com/nervix-go/nervix/plugins/descriptor"
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
 
 const (
-	idField = "_id"
-	// extraColumn has a JSON object with the fields of a document that have no column.
-	extraColumn = "_extra"
-
 	// A sample has the documents at both ends of the index of _id, up to these limits for each end.
 	sampleDocuments = 500
 	sampleBytes     = 4 << 20
 	// maxColumns keeps documents whose field names are data from making a column for each.
 	maxColumns = 200
 )
-
-// The values of descriptor.SourceColumn.SourceType. Most are MongoDB's own names of types.
-const (
-	typeObjectID = "objectId"
-	typeUUID     = "uuid"
-	typeString   = "string"
-	typeInt      = "int"
-	typeLong     = "long"
-	typeDouble   = "double"
-	typeDecimal  = "decimal"
-	typeBool     = "bool"
-	typeDate     = "date"
-	typeBinary   = "binData"
-	// typeJSON stands for objects, arrays and the rare types, which arrive as Extended JSON.
-	typeJSON  = "json"
-	typeMixed = "mixed"
-	typeExtra = "extra"
-)
-
-// sqlTypes has the types that are not VARCHAR.
-var sqlTypes = map[string]string{
-	typeInt: "BIGINT", typeLong: "BIGINT", typeDouble: "DOUBLE", typeBool: "BOOLEAN", typeDate: "TIMESTAMP",
-	typeBinary: "BLOB",
-}
-
-// typeOf returns the source type of a value, or "" for null.
-func typeOf(v bsoncore.Value) string {
-	switch v.Type {
-	case bsoncore.TypeNull, bsoncore.TypeUndefined:
-		return ""
-	case bsoncore.TypeObjectID:
-		return typeObjectID
-	case bsoncore.TypeString:
-		return typeString
-	case bsoncore.TypeInt32:
-		return typeInt
-	case bsoncore.TypeInt64:
-		return typeLong
-	case bsoncore.TypeDouble:
-		return typeDouble
-	case bsoncore.TypeDecimal128:
-		return typeDecimal
-	case bsoncore.TypeBoolean:
-		return typeBool
-	case bsoncore.TypeDateTime:
-		return typeDate
-	case bsoncore.TypeBinary:
-		subtype, data := v.Binary()
-		if subtype == bson.TypeBinaryUUID && len(data) == 16 {
-			return typeUUID
-		}
-		return typeBinary
-	}
-	return typeJSON
-}
-
-// commonType returns the narrowest source type for the values of two others.
-func commonType(a, b string) string {
-	if a == b || a == "" || b == "" {
-		return cmp.Or(a, b)
-	}
-	numbers := []string{typeInt, typeLong, typeDouble}
-	i, j := slices.Index(numbers, a), slices.Index(numbers, b)
-	if i < 0 || j < 0 {
-		return typeMixed
-	}
-	return numbers[max(i, j)]
-}
 
 // canBeColumn reports whether a field may get a column. Nervix reserves several names that start with an underscore.
 func canBeColumn(field string) bool {
@@ -135,13 +61,13 @@ func describe(ctx context.Context, r sdk.DescribeRequest) (catalog descriptor.Ca
 	for _, c := range collections {
 		table := descriptor.SourceTable{Name: c.Name, Source: c.Name}
 		switch {
-		case strings.HasPrefix(c.Name, "system."):
+		case strings.HasPrefix(c.Name, "system."), strings.HasPrefix(c.Name, "tmp.agg_out."): // the latter is of $out
 			continue
 		case c.Type != "collection":
 			table.Skipped = "it is of the type " + c.Type + ", which has no change stream"
 		default:
 			table.Key, table.Sampled = []string{idField}, true
-			table.Columns, err = sampleColumns(ctx, db.Collection(c.Name))
+			table.Columns, err = inferColumns(ctx, db.Collection(c.Name), db.observations.of(c.Name))
 			if err != nil {
 				return catalog, fmt.Errorf("collection %q: %w", c.Name, err)
 			}
@@ -151,10 +77,15 @@ func describe(ctx context.Context, r sdk.DescribeRequest) (catalog descriptor.Ca
 	return catalog, nil
 }
 
-// sampleColumns infers the columns of a collection from its first and last documents.
-func sampleColumns(ctx context.Context, c *mongo.Collection) ([]descriptor.SourceColumn, error) {
-	var found inference
-	found.add(idField, "")
+// inferColumns returns the columns of a collection. It combines the fields that readers have observed with
+// a sample of the first and last documents.
+func inferColumns(ctx context.Context, c *mongo.Collection, observed []field) ([]descriptor.SourceColumn, error) {
+	found := inference{byName: map[string]*field{}}
+	found.add(idField, 0)
+	for _, f := range observed {
+		found.add(f.name, f.kinds)
+	}
+	found.required = len(found.fields)
 	for _, direction := range []int{1, -1} {
 		settings := options.Find().SetSort(bson.D{{Key: idField, Value: direction}}).SetLimit(sampleDocuments)
 		cursor, err := c.Find(ctx, bson.D{}, settings)
@@ -162,9 +93,7 @@ func sampleColumns(ctx context.Context, c *mongo.Collection) ([]descriptor.Sourc
 			return nil, err
 		}
 		for read := 0; read < sampleBytes && cursor.Next(ctx); read += len(cursor.Current) {
-			for name, value := range fieldsOf(cursor.Current) {
-				found.add(string(name), typeOf(value))
-			}
+			found.addDocument(cursor.Current)
 		}
 		if err := cmp.Or(cursor.Err(), cursor.Close(ctx)); err != nil {
 			return nil, err
@@ -173,34 +102,50 @@ func sampleColumns(ctx context.Context, c *mongo.Collection) ([]descriptor.Sourc
 	return found.finish(), nil
 }
 
-// inference collects columns in the order in which their fields first have a value.
+// inference collects fields in the order in which they first have a value.
 type inference struct {
-	columns []descriptor.SourceColumn
-	// indexes is by lower-case name, because SQL cannot tell apart the names that differ only in case.
-	indexes map[string]int
+	fields []*field
+	byName map[string]*field
+	// required counts the first fields, which get a column however rare they are.
+	required  int
+	documents int
 }
 
-func (in *inference) add(field, sourceType string) {
-	folded := strings.ToLower(field)
-	at, known := in.indexes[folded]
-	switch {
-	case known && in.columns[at].Name == field:
-		in.columns[at].SourceType = commonType(in.columns[at].SourceType, sourceType)
-	case known, !canBeColumn(field), len(in.columns) == maxColumns, sourceType == "" && field != idField:
-	default:
-		if in.indexes == nil {
-			in.indexes = map[string]int{}
+func (in *inference) addDocument(document []byte) {
+	in.documents++
+	for name, value := range fieldsOf(document) {
+		kind := kindOf(value)
+		if string(name) == idField {
+			kind = keyKindOf(value)
 		}
-		in.indexes[folded] = len(in.columns)
-		// The ID tells a mirror that a field which takes the place of another is no rename.
-		in.columns = append(in.columns, descriptor.SourceColumn{Name: field, ID: field, SourceType: sourceType})
+		if kind != 0 {
+			in.add(string(name), kind)
+		}
 	}
 }
 
-func (in *inference) finish() []descriptor.SourceColumn {
-	columns := append(in.columns, descriptor.SourceColumn{Name: extraColumn, ID: extraColumn, SourceType: typeExtra})
-	for i, c := range columns {
-		columns[i].Type = cmp.Or(sqlTypes[c.SourceType], "VARCHAR")
+func (in *inference) add(name string, kinds kindSet) {
+	f := in.byName[name]
+	if f == nil {
+		f = &field{name: name}
+		in.fields, in.byName[name] = append(in.fields, f), f
 	}
-	return columns
+	f.kinds |= kinds
+	f.documents++
+}
+
+func (in *inference) finish() (columns []descriptor.SourceColumn) {
+	// SQL cannot tell apart the names that differ only in case.
+	foldedNames := map[string]bool{}
+	for i, f := range in.fields {
+		isRare := i >= in.required && f.documents*columnShare < in.documents
+		if isRare || !canBeColumn(f.name) || foldedNames[strings.ToLower(f.name)] || len(columns) == maxColumns {
+			continue
+		}
+		foldedNames[strings.ToLower(f.name)] = true
+		// The ID tells a mirror that a field which takes the place of another is no rename.
+		typ := typeFor(f.kinds)
+		columns = append(columns, descriptor.SourceColumn{Name: f.name, ID: f.name, Type: typ.sql, SourceType: typ.source})
+	}
+	return append(columns, descriptor.SourceColumn{Name: extraColumn, ID: extraColumn, Type: "VARCHAR", SourceType: typeExtra})
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -131,4 +132,22 @@ func TestFailover(t *testing.T) {
 	}
 	w.change()
 	w.awaitEqual()
+}
+
+func TestFrozenServer(t *testing.T) {
+	soak.Only(t, "waits for the timeouts of the driver")
+	server := servers.MongoDB(t)
+	f := startOn(t, initiate(t, server))
+	f.insert("t", `{"_id":1}`)
+	f.Run("CREATE CLIENT plain TYPE PLUGIN 'mongodb' CONFIG {'addr' = 'mongodb://" + server.Addr + "/" + f.src.Name() + "'}")
+	f.Run("CREATE MIRROR m FROM PLUGIN plain")
+	f.Expect("SELECT count(*) FROM m_t", "1")
+	resume := server.Freeze(t)
+	nodes.Eventually(t, "queries get a note", func() bool {
+		done := nodes.Nervix(t, f.node, t.TempDir(), "--domain", "shop", "-c", "SELECT * FROM m_t")
+		return strings.Contains(done.Stdout+done.Stderr, "out of date")
+	})
+	resume()
+	f.insert("t", `{"_id":2}`)
+	f.awaitQuery("SELECT count(*) FROM m_t", "2")
 }

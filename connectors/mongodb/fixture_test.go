@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -163,22 +164,31 @@ func (f *fixture) awaitQuery(sql, want string) {
 	})
 }
 
-// awaitCopy waits until the copy of a collection equals it, with the types and the order of its fields.
+// awaitCopy waits until the copy of a collection equals it, with the types of its values.
 func (f *fixture) awaitCopy(collection string) {
 	f.t.Helper()
 	f.await("the copy of "+collection, f.dump(f.src, collection), func() string { return f.dump(f.dst, collection) })
 }
 
-// dump returns the documents of a collection as lines of canonical Extended JSON.
+// dump returns the documents of a collection as lines of canonical Extended JSON, with sorted fields.
 func (f *fixture) dump(db *database, collection string) string {
 	ctx := f.t.Context()
 	cursor, err := db.Collection(collection).Find(ctx, bson.D{}, options.Find().SetSort(bson.M{idField: 1}))
 	var lines []string
 	for err == nil && cursor.Next(ctx) {
-		lines = append(lines, cursor.Current.String())
+		lines = append(lines, sortedFields(cursor.Current))
 	}
 	if err != nil {
 		return err.Error()
 	}
 	return strings.Join(lines, "\n")
+}
+
+func sortedFields(document bson.Raw) string {
+	var fields []string
+	for _, element := range nodes.Must(document.Elements()) {
+		fields = append(fields, element.String())
+	}
+	slices.Sort(fields)
+	return strings.Join(fields, " ")
 }

@@ -49,28 +49,28 @@ func appendText(dst, text []byte) []byte {
 
 // appendColumn appends the value of a column, as the JSON that sdk.Table expects for its SQL type.
 func appendColumn(dst []byte, v bsoncore.Value) []byte {
-	switch typeOf(v) {
-	case "":
+	switch kindOf(v) {
+	case 0:
 		return append(dst, "null"...)
-	case typeObjectID:
+	case kindObjectID:
 		return appendHex(dst, v.Data)
-	case typeUUID:
+	case kindUUID:
 		_, id := v.Binary()
 		for i, group := range [][]byte{id[:4], id[4:6], id[6:8], id[8:10], id[10:]} {
 			dst = hex.AppendEncode(append(dst, `"----`[i]), group)
 		}
 		return append(dst, '"')
-	case typeDouble:
+	case kindDouble:
 		return appendDouble(dst, v.Double())
-	case typeDecimal:
+	case kindDecimal:
 		return strconv.AppendQuote(dst, bson.NewDecimal128(v.Decimal128()).String())
-	case typeDate:
+	case kindDate:
 		return appendTime(dst, v.DateTime())
-	case typeBinary:
+	case kindBinary:
 		_, data := v.Binary()
 		return append(base64.StdEncoding.AppendEncode(append(dst, '"'), data), '"')
 	}
-	return appendExtended(dst, v)
+	return appendExtended(dst, v, false)
 }
 
 // appendDouble writes a whole number without a fraction, so that it also fits a BIGINT.
@@ -96,18 +96,21 @@ func appendTime(dst []byte, milliseconds int64) []byte {
 	return append(time.UnixMilli(milliseconds).UTC().AppendFormat(append(dst, '"'), time.RFC3339Nano), '"')
 }
 
-// year10000 is the first date, in Unix milliseconds, that Extended JSON does not write as text.
-const year10000 = 253402300800000
+// The starts of the years that bound RFC 3339, in Unix milliseconds.
+const year1, year10000 = -62135596800000, 253402300800000
 
 // appendExtended appends a value as relaxed Extended JSON. It leaves the rare types to the driver, which
-// allocates for each value.
-func appendExtended(dst []byte, v bsoncore.Value) []byte {
+// allocates for each value. With tagsLongs, a long that would be read as an int gets $numberLong.
+func appendExtended(dst []byte, v bsoncore.Value, tagsLongs bool) []byte {
 	switch v.Type {
 	case bsoncore.TypeNull:
 		return append(dst, "null"...)
 	case bsoncore.TypeString:
 		return appendText(dst, v.Data[4:len(v.Data)-1])
 	case bsoncore.TypeInt32, bsoncore.TypeInt64:
+		if tagsLongs && v.Type == bsoncore.TypeInt64 && fitsInt32(v.Int64()) {
+			return append(strconv.AppendInt(append(dst, `{"$numberLong":"`...), v.Int64(), 10), `"}`...)
+		}
 		return strconv.AppendInt(dst, v.AsInt64(), 10)
 	case bsoncore.TypeBoolean:
 		return strconv.AppendBool(dst, v.Boolean())
@@ -127,7 +130,7 @@ func appendExtended(dst []byte, v bsoncore.Value) []byte {
 	case bsoncore.TypeEmbeddedDocument:
 		dst = append(dst, '{')
 		for name, value := range fieldsOf(v.Data) {
-			dst = appendExtended(appendName(dst, name), value)
+			dst = appendExtended(appendName(dst, name), value, tagsLongs)
 		}
 		return append(dst, '}')
 	case bsoncore.TypeArray:
@@ -136,12 +139,12 @@ func appendExtended(dst []byte, v bsoncore.Value) []byte {
 			if dst[len(dst)-1] != '[' {
 				dst = append(dst, ',')
 			}
-			dst = appendExtended(dst, value)
+			dst = appendExtended(dst, value, tagsLongs)
 		}
 		return append(dst, ']')
 	}
 	// After an error the JSON is invalid, so the host reports the row.
-	wrapped, _ := bson.MarshalExtJSON(bson.D{{Value: bson.RawValue{Type: bson.Type(v.Type), Value: v.Data}}}, false, false)
+	wrapped, _ := bson.MarshalExtJSON(bson.D{{Value: rawValue(v)}}, false, false)
 	if len(wrapped) > len(`{"":}`) {
 		dst = append(dst, wrapped[len(`{"":`):len(wrapped)-1]...)
 	}

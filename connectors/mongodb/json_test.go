@@ -35,7 +35,7 @@ func TestValuesOfColumns(t *testing.T) {
 		{bson.Timestamp{T: 1, I: 2}, typeJSON, `{"$timestamp":{"t":1,"i":2}}`},
 	} {
 		value := bsoncore.Document(nodes.Must(bson.Marshal(bson.M{"v": c.value}))).Lookup("v")
-		nodes.Equal(t, typeOf(value), c.sourceType)
+		nodes.Equal(t, typeFor(kindOf(value)).source, c.sourceType)
 		nodes.Equal(t, string(appendColumn(nil, value)), c.json)
 	}
 }
@@ -48,7 +48,7 @@ func FuzzExtendedJSON(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string, n int64, x float64) {
 		values := bson.A{text, n, x, bson.DateTime(n), []byte(text), n > 0, nil}
 		raw := bson.Raw(nodes.Must(bson.Marshal(bson.D{{Key: "list", Value: values}, {Key: "empty", Value: bson.D{}}})))
-		own := appendExtended(nil, bsoncore.Value{Type: bsoncore.TypeEmbeddedDocument, Data: raw})
+		own := appendExtended(nil, bsoncore.Value{Type: bsoncore.TypeEmbeddedDocument, Data: raw}, false)
 		var got, want any
 		nodes.NoError(t, json.Unmarshal(own, &got))
 		nodes.NoError(t, json.Unmarshal(nodes.Must(bson.MarshalExtJSON(raw, false, false)), &want))

@@ -11,12 +11,17 @@ import (
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
 
+const connectorKind = "mongodb"
+
 // The keys of CONFIG and OPTIONS. The host sets the last two for an input with a key.
 const (
 	addrOption     = "addr"
 	conflictOption = "on_conflict"
 	keyOption      = "conflict_columns"
 )
+
+// otherKeyPattern matches descriptor.TablesOption if a column of a key has another name than _id.
+const otherKeyPattern = `.*\{"name":"([^_]|_[^i]|_i[^d]|_id[^"])[^{}]*"key":true.*`
 
 func main() { sdk.Serve(connector()) }
 
@@ -29,7 +34,7 @@ func connector() sdk.Connector {
 
 func describeConnector() descriptor.Descriptor {
 	return descriptor.Descriptor{
-		Kind:     "mongodb",
+		Kind:     connectorKind,
 		Protocol: descriptor.Range{Min: 1, Max: 1},
 		Client: []descriptor.Option{{
 			Name: addrOption, Type: descriptor.TypeString, Required: true, Secret: true,
@@ -48,6 +53,10 @@ func describeConnector() descriptor.Descriptor {
 			Key: addrOption, Require: []descriptor.Condition{{Pattern: `mongodb(\+srv)?://[^/]+/[^/?]+(\?.*)?`}},
 			Message: "'addr' is not a MongoDB URL with a database",
 			Hint:    "write 'mongodb://user:password@host:27017/database'; percent-encode the password",
+		}}, Source: []descriptor.Rule{{
+			When:    []descriptor.Condition{{Key: descriptor.TablesOption, Pattern: otherKeyPattern}},
+			Message: "the key of a MongoDB table must be _id, because a delete names only that",
+			Hint:    "declare the column _id as the PRIMARY KEY, or write LIKE SOURCE",
 		}}},
 		Traits: &descriptor.Traits{
 			SystemName: "MongoDB", Changes: descriptor.ChangesUpserted, Dates: true, NestedValues: true, Checksums: true,

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -49,8 +50,10 @@ func TestMirror(t *testing.T) {
 	f.awaitQuery(users, "a31 c50")
 	f.awaitCopy("users")
 
-	// A document that only the copy has is found and deleted.
-	nodes.Must(f.dst.Collection("users").InsertOne(t.Context(), bson.M{idField: 9}))
+	// The documents that only the copy has are found and deleted, whatever the type of their _id.
+	for _, id := range []any{9, "1", bson.NewObjectID()} {
+		nodes.Must(f.dst.Collection("users").InsertOne(t.Context(), bson.M{idField: id}))
+	}
 	f.expectDifferences("VERIFY MIRROR m REPAIR", "users")
 	f.expectDifferences("VERIFY MIRROR m", "")
 
@@ -140,7 +143,7 @@ func TestSink(t *testing.T) {
 	want := parse(`{"_id":{"a":{"$numberLong":"1"},"b":"x"},"a":{"$numberLong":"1"},"b":"x",
 		"day":{"$date":"1970-01-02T00:00:00Z"},"price":{"$numberDecimal":"1.50"},"tags":["p",null],
 		"s":{"n":{"$numberLong":"2"}},"email":"a@b"}`)
-	f.await("the document", bson.Raw(nodes.Must(bson.Marshal(want))).String(), copied)
+	f.await("the document", sortedFields(nodes.Must(bson.Marshal(want))), copied)
 
 	// The second row waits until the first one gives up its address.
 	f.Run(`INSERT INTO t (a, b, email) VALUES (2, 'y', 'a@b')`)
@@ -152,6 +155,23 @@ func TestSink(t *testing.T) {
 		text := copied()
 		return strings.Contains(text, `"y"`) && !strings.Contains(text, `"x"`)
 	})
+
+	// Two rows exchange their addresses, beside one with a real conflict.
+	f.Run(`INSERT INTO t (a, b, email) VALUES (4, 'v', 'c@d'), (5, 'w', 'e@f'), (6, 'u', 'g@h')`)
+	emails := func() string {
+		return strings.Join(regexp.MustCompile(`\w@\w`).FindAllString(copied(), -1), " ")
+	}
+	f.await("the addresses", "a@b c@d e@f g@h", emails)
+	f.Run("UPDATE t SET email = CASE a WHEN 2 THEN 'c@d' WHEN 4 THEN 'a@b' ELSE 'g@h' END WHERE a < 6")
+	f.await("the exchanged addresses", "c@d a@b e@f g@h", emails)
+
+	// An aggregate without GROUP BY has one document.
+	f.Run("CREATE VIEW total AS SELECT count(*) AS n FROM t")
+	f.Run("CREATE EMITTER total FROM total TO PLUGIN dst OPTIONS {'table' = 'total'} CREATE IF MISSING")
+	total := func() string { return f.dump(f.dst, "total") }
+	f.await("the total", `{"_id":null} {"n":{"$numberLong":"4"}}`, total)
+	f.Run("DELETE FROM t WHERE a = 5")
+	f.await("the next total", `{"_id":null} {"n":{"$numberLong":"3"}}`, total)
 
 	nodes.NoError(t, f.dst.Collection("t").Drop(t.Context()))
 	f.Run(`INSERT INTO t (a, b) VALUES (3, 'z')`)
@@ -175,7 +195,18 @@ func TestMirrorsWithPostgres(t *testing.T) {
 	f.Run("CREATE MIRROR back FROM POSTGRES pg SLOT 'back' PUBLICATION 'everything' TABLES ('t') TO PLUGIN dst")
 	f.command(`{"delete":"t","deletes":[{"q":{"_id":2},"limit":1}]}`)
 	want := parse(`{"_id":{"$numberLong":"1"},"at":{"$date":"2026-01-02T03:04:05.678Z"},"tags":"[\"a\"]","_extra":null}`)
-	f.await("the copy", bson.Raw(nodes.Must(bson.Marshal(want))).String(), func() string { return f.dump(f.dst, "t") })
+	f.await("the copy", sortedFields(nodes.Must(bson.Marshal(want))), func() string { return f.dump(f.dst, "t") })
 	f.expectDifferences("VERIFY MIRROR there", "")
 	f.expectDifferences("VERIFY MIRROR back", "")
+
+	// A date beyond the range of a TIMESTAMP reaches both copies, and leaves the other dates as they are.
+	f.insert("t", `{"_id":3,"at":{"$date":"9999-12-31T00:00:00Z"}}`)
+	f.await("the years in PostgreSQL", "2026 9999", func() string {
+		years, _ := pg.Try("SELECT string_agg(to_char(at AT TIME ZONE 'UTC', 'YYYY'), ' ' ORDER BY _id) FROM t")
+		return years
+	})
+	f.await("the dates in the copy", "2 dates", func() string {
+		count, _ := f.dst.Collection("t").CountDocuments(t.Context(), bson.M{"at": bson.M{"$type": "date"}})
+		return fmt.Sprint(count, " dates")
+	})
 }

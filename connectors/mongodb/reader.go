@@ -43,7 +43,8 @@ type reader struct {
 	caughtUp, streaming bool
 	turnBegan           time.Time
 
-	// run and schemaEvents are part of the catalog hash.
+	// run and schemaEvents make the catalog hash. The count grows whenever describe may find other
+	// tables or columns than before.
 	run          string
 	schemaEvents int
 	// reportedAt is when the log position was last reported.
@@ -59,8 +60,14 @@ type place struct {
 	After    bson.RawValue `bson:"after,omitempty"`
 	// Incarnations is the encoding of incarnations.
 	Incarnations []byte `bson:"incarnations,omitempty"`
+	// KeyTypes is a collectionMap with the kinds that each collection.declaredKeyType implies.
+	KeyTypes []byte `bson:"key_types,omitempty"`
+	// Wanted has the changes of the columns that a mirror has yet to make.
+	Wanted []wantedField `bson:"wanted,omitempty"`
 
-	incarnations incarnations
+	// incarnations has a hash of the UUID of each followed collection, or 0 if it is missing. The UUID
+	// changes if the collection is replaced, as by a restore, or if the client gets another server.
+	incarnations collectionMap
 }
 
 // Open implements sdk.Reader.
@@ -102,7 +109,10 @@ func (r *reader) Read(ctx context.Context, cursor []byte, out *sdk.Output) error
 			return err
 		}
 	}
-	out.SetCatalogHash(r.catalogHash())
+	if err := r.publishFields(ctx); err != nil {
+		return err
+	}
+	out.SetCatalogHash(fmt.Sprintf("%.8s-%d", r.run, r.schemaEvents))
 	if time.Since(r.reportedAt) > reportInterval {
 		r.reportedAt = time.Now()
 		out.SetLogPosition(tokenTime(r.place.Token))
@@ -114,10 +124,21 @@ func (r *reader) start(ctx context.Context, cursor []byte, out *sdk.Output) erro
 	if len(cursor) > 0 && bson.Unmarshal(cursor, &r.place) != nil {
 		return sdk.Definitive(errors.New("the stored position is not that of a MongoDB source; reset the ingestor"))
 	}
-	r.place.incarnations = decodeIncarnations(r.place.Incarnations)
+	r.place.incarnations = decodeCollectionMap(r.place.Incarnations)
 	r.collections = map[string]*collection{}
+	keyTypes := decodeCollectionMap(r.place.KeyTypes)
 	for _, t := range out.Tables() {
-		r.collections[t.Name()] = newCollection(t)
+		c := newCollection(t)
+		r.collections[t.Name()] = c
+		if kinds := keyTypes[hashName(t.Name())]; kinds != 0 {
+			c.declaredKeyType = typeFor(kindSet(kinds))
+		}
+		for _, o := range c.observers {
+			o.wantStored(r.place.Wanted, hashName(t.Name()))
+		}
+	}
+	if err := r.publishFields(ctx); err != nil {
+		return err
 	}
 	// A collection that is created after this list has its event in the stream.
 	if err := r.watch(ctx); err != nil {
@@ -152,20 +173,18 @@ func (r *reader) nextSnapshot(out *sdk.Output) *collection {
 	return nil
 }
 
-// catalogHash changes whenever describe may find other tables or columns than before.
-func (r *reader) catalogHash() string {
-	news := r.schemaEvents
-	for _, c := range r.collections {
-		news += len(c.surprises)
-	}
-	return fmt.Sprintf("%.8s-%d", r.run, news)
-}
-
 // maxStoredIDBytes keeps a cursor within its limit. A snapshot that is at a longer _id starts over after a crash.
 const maxStoredIDBytes = 16 << 10
 
 func (r *reader) checkpoint(out *sdk.Output) error {
+	keyTypes := collectionMap{}
+	for name, c := range r.collections {
+		if c.declaredKeyType != nil {
+			keyTypes[hashName(name)] = uint32(c.declaredKeyType.implies)
+		}
+	}
 	stored := r.place
+	stored.KeyTypes = keyTypes.encode()
 	if len(stored.After.Value) > maxStoredIDBytes {
 		stored.Scanning, stored.After = "", bson.RawValue{}
 	}
@@ -181,6 +200,9 @@ func (r *reader) Close() error {
 	r.closeStream()
 	if r.session != nil {
 		r.session.EndSession(context.Background()) // without a transaction, it sends no request
+	}
+	if r.db != nil {
+		r.db.observations.remove(r)
 	}
 	r.db.release()
 	return nil

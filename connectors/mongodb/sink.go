@@ -198,12 +198,17 @@ func (s *sink) write(ctx context.Context, b *bulk) error {
 	if failure.WriteConcernError != nil {
 		return failure.WriteConcernError
 	}
+	var duplicates []int
 	for _, e := range failure.WriteErrors {
 		if rejections[e.Code] == "" {
 			return fmt.Errorf("the server has refused a write with the error code %d", e.Code)
 		}
 		b.reasons[b.rows[e.Index]] = rejections[e.Code]
+		if _, isUpsert := b.writes[e.Index].(*mongo.ReplaceOneModel); isUpsert && e.Code == duplicateKey {
+			duplicates = append(duplicates, e.Index)
+		}
 	}
+	s.exchange(ctx, b, duplicates)
 	return nil
 }
 

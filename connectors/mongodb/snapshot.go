@@ -27,7 +27,7 @@ func (r *reader) readPage(ctx context.Context, c *collection) (err error) {
 	}
 	size := 0
 	write := func(document bson.Raw) (full bool) {
-		c.Upsert(c.rowOf(document))
+		c.upsert(document)
 		size += len(document)
 		return size >= pageBytes
 	}
