@@ -98,21 +98,28 @@ func (r *ring) push(position []byte) uint64 {
 	return n
 }
 
-// pushRun appends count deliveries whose positions, of stride bytes each, lie one behind the other, and returns the first arrival number.
-func (r *ring) pushRun(positions []byte, count int) uint64 {
-	if r.len+count > len(r.items) {
-		r.grow(r.stride, count)
+// pushRun appends count deliveries, and returns the first arrival number. Their positions follow each other,
+// and each has length bytes, at most maxInlineBytes.
+func (r *ring) pushRun(positions []byte, length, count int) uint64 {
+	if r.len+count > len(r.items) || length > r.stride {
+		r.grow(length, count)
 	}
 	first := r.base + uint64(r.len)
 	r.len += count
-	fresh := delivery{length: uint8(r.stride)}
+	fresh := delivery{length: uint8(length)}
 	for at := int(first & uint64(len(r.items)-1)); count > 0; at = 0 { // twice where the run wraps
-		items := r.items[at:min(at+count, len(r.items))]
+		items, slots := r.items[at:min(at+count, len(r.items))], r.positions[at*r.stride:]
 		for i := range items {
 			items[i] = fresh
 		}
-		positions = positions[copy(r.positions[at*r.stride:], positions):]
-		count -= len(items)
+		if length == r.stride {
+			copy(slots, positions)
+		} else {
+			for i := range items {
+				copy(slots[i*r.stride:], positions[i*length:][:length])
+			}
+		}
+		positions, count = positions[len(items)*length:], count-len(items)
 	}
 	return first
 }

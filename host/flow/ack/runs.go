@@ -6,28 +6,34 @@ import (
 	"slices"
 )
 
-// ArriveRun is Arrive for consecutive deliveries: position i is values[offsets[i]:offsets[i+1]]. It appends their tokens and counts the
-// redeliveries. First deliveries with positions of one length cost one copy together.
+// ArriveRun is Arrive for consecutive deliveries: position i is values[offsets[i]:offsets[i+1]]. It appends
+// their tokens and counts the redeliveries. First deliveries with short positions of one length are added together.
 func (w *Window) ArriveRun(tokens []uint64, values []byte, offsets []int32) (_ []uint64, again int) {
-	count := len(offsets) - 1
-	if len(w.rejected) > 0 || !evenly(offsets, int32(w.ring.stride)) {
-		for i := range count {
-			token, repeated := w.Arrive(values[offsets[i]:offsets[i+1]])
-			if tokens = append(tokens, token); repeated {
+	for len(offsets) > 1 {
+		length, count := int(offsets[1]-offsets[0]), 1
+		if len(w.rejected) == 0 && length <= maxInlineBytes {
+			count = equalLengths(offsets)
+		}
+		positions := values[offsets[0]:offsets[count]]
+		offsets = offsets[count:]
+		if count == 1 {
+			token, repeated := w.Arrive(positions)
+			tokens = append(tokens, token)
+			if repeated {
 				again++
 			}
+			continue
 		}
-		return tokens, again
+		w.volatile += count
+		w.open += count
+		first := w.ring.pushRun(positions, length, count)
+		tokens = slices.Grow(tokens, count)[:len(tokens)+count]
+		added := tokens[len(tokens)-count:]
+		for n := range added {
+			added[n] = tokenOf(first+uint64(n), 0)
+		}
 	}
-	w.volatile += count
-	w.open += count
-	first := w.ring.pushRun(values[offsets[0]:offsets[count]], count)
-	tokens = slices.Grow(tokens, count)[:len(tokens)+count]
-	added := tokens[len(tokens)-count:]
-	for n := range added {
-		added[n] = tokenOf(first+uint64(n), 0)
-	}
-	return tokens, 0
+	return tokens, again
 }
 
 // Consecutive returns the number of leading tokens that have the same attempt and consecutive arrivals.
@@ -43,13 +49,15 @@ func Consecutive(tokens []uint64) int {
 // Following returns the token of the same attempt at the delivery that arrived n places after that of token.
 func Following(token, n uint64) uint64 { return token + n<<attemptBits }
 
-func evenly(offsets []int32, step int32) bool {
-	for i := 1; i < len(offsets); i++ {
-		if offsets[i]-offsets[i-1] != step {
-			return false
+// equalLengths returns the number of leading values that are as long as the first, which must exist.
+func equalLengths(offsets []int32) int {
+	length := offsets[1] - offsets[0]
+	for i := 2; i < len(offsets); i++ {
+		if offsets[i]-offsets[i-1] != length {
+			return i - 1
 		}
 	}
-	return true
+	return len(offsets) - 1
 }
 
 // Expect counts, for each token, one row of its attempt that is on its way.

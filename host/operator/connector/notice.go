@@ -6,6 +6,8 @@ import (
 	"encoding/binary"
 	"time"
 
+	"github.com/apache/arrow-go/v18/arrow/array"
+
 	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
@@ -34,6 +36,20 @@ func PartitionOf(position []byte) uint32 {
 		return 0
 	}
 	return binary.LittleEndian.Uint32(position[len(position)-4:])
+}
+
+// PartitionRun returns the partition of the position in row from, and the first row before to that has another
+// one, or else to.
+func PartitionRun(positions *array.Binary, from, to int) (number uint32, end int) {
+	number = PartitionOf(positions.Value(from))
+	offsets, values := positions.ValueOffsets(), positions.ValueBytes()
+	base := offsets[0]
+	for end = from + 1; end < to; end++ {
+		if PartitionOf(values[offsets[end]-base:offsets[end+1]-base]) != number {
+			break
+		}
+	}
+	return number, end
 }
 
 // Notice is what a source says beside its rows.

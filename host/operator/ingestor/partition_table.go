@@ -8,6 +8,8 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/apache/arrow-go/v18/arrow/array"
+
 	"github.com/nervix-go/nervix/host/operator/connector"
 )
 
@@ -92,13 +94,10 @@ func (t *partitionTable) retire(number uint32) {
 }
 
 // arrive notes rows from..to as first deliveries.
-func (t *partitionTable) arrive(position func(row int) []byte, from, to int) {
+func (t *partitionTable) arrive(positions *array.Binary, from, to int) {
 	for from < to {
-		end := from + 1
-		for number := connector.PartitionOf(position(from)); end < to && connector.PartitionOf(position(end)) == number; {
-			end++
-		}
-		t.runs = append(t.runs, partitionRun{end - from, bytes.Clone(position(end - 1))})
+		_, end := connector.PartitionRun(positions, from, to)
+		t.runs = append(t.runs, partitionRun{end - from, bytes.Clone(positions.Value(end - 1))})
 		from = end
 	}
 }

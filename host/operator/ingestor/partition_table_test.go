@@ -6,6 +6,9 @@ import (
 	"bytes"
 	"testing"
 
+	"github.com/apache/arrow-go/v18/arrow"
+	"github.com/apache/arrow-go/v18/arrow/array"
+	"github.com/apache/arrow-go/v18/arrow/memory"
 	"pgregory.net/rapid"
 
 	"github.com/nervix-go/nervix/host/operator/connector"
@@ -18,13 +21,16 @@ func TestPartitionTable(t *testing.T) {
 		for n, number := range rapid.SliceOfN(rapid.ByteRange(1, 3), 1, 60).Draw(t, "partitions") {
 			positions = append(positions, []byte{byte(n), number, 0, 0, 0})
 		}
+		builder := array.NewBinaryBuilder(memory.DefaultAllocator, arrow.BinaryTypes.Binary)
+		builder.AppendValues(positions, nil)
+		column := builder.NewBinaryArray()
 		stored := map[uint32]connector.Partition{9: {Number: 9}}
 		table := newPartitionTable([]connector.Partition{stored[9]})
 		table.replace([]connector.Partition{{Number: 1}, {Number: 2}, {Number: 3}})
 		want := make(map[uint32][]byte)
 		for arrived, settled := 0, 0; settled < len(positions); {
 			to := rapid.IntRange(max(arrived, settled+1), len(positions)).Draw(t, "arrived")
-			table.arrive(func(row int) []byte { return positions[row] }, arrived, to)
+			table.arrive(column, arrived, to)
 			arrived, to = to, rapid.IntRange(settled+1, to).Draw(t, "settled")
 			table.advance(positions[to-1], to-settled)
 			for ; settled < to; settled++ {

@@ -193,7 +193,7 @@ func (p *partitions) arrived(in *queued, rows int) {
 		return
 	}
 	before := len(p.runs)
-	p.arrive(in.batch.Column(connector.SourcePosition).(*array.Binary).Value, in.next, in.next+rows)
+	p.arrive(in.batch.Column(connector.SourcePosition).(*array.Binary), in.next, in.next+rows)
 	p.shown.Lock()
 	defer p.shown.Unlock()
 	for _, run := range p.runs[before:] {

@@ -27,13 +27,14 @@ func (q *ring) span(tokens []uint64) []entry {
 // their own. It returns their number.
 func (r *Reader) arrivePlain(b *Batch, from int, tokens []uint64) int {
 	q := &r.ring
-	if len(tokens) == 0 || b.plain == nil || r.Untracked || ack.Attempt(tokens[0]) > 0 || ack.Arrival(tokens[0]) != q.end {
+	if len(tokens) == 0 || from >= len(b.plain) || r.Untracked ||
+		ack.Attempt(tokens[0]) > 0 || ack.Arrival(tokens[0]) != q.end {
 		return 0
 	}
 	for b.runs[0].end <= from {
 		b.runs = b.runs[1:]
 	}
-	rd, offsets := b.runs[0].reading, b.plain[from:min(b.runs[0].end, from+ack.Consecutive(tokens))]
+	rd, offsets := b.runs[0].reading, b.plain[from:min(len(b.plain), b.runs[0].end, from+ack.Consecutive(tokens))]
 	if rd == nil || rd.writer == nil {
 		return 0
 	}

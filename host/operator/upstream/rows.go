@@ -29,7 +29,7 @@ type Batch struct {
 	// Gated reports that the ingestor has a gate, and Snapshot that a snapshot is running.
 	Gated, Snapshot bool
 
-	plain   []int64 // the values of Offsets, if every row has one
+	plain   []int64 // the values of Offsets before the first Progress row, if none is null
 	scanned int
 	runs    []run
 	needs   uint64 // the version that must be durable before the rows are processed
@@ -47,7 +47,7 @@ func (b *Batch) Skip(n int) { b.scanned = n }
 
 // offset returns the offset of a row, or noOffset if it has none.
 func (b *Batch) offset(row int) int64 {
-	if b.plain != nil {
+	if row < len(b.plain) {
 		return max(b.plain[row], noOffset)
 	}
 	return b.optionalOffset(row)
@@ -76,8 +76,11 @@ func (r *Reader) Scan(b *Batch, end int) (changed int) {
 	if b.scanned >= end {
 		return 0
 	}
-	if b.Offsets != nil && b.Offsets.NullN() == 0 && len(b.Progress) == 0 {
+	if b.Offsets != nil && b.Offsets.NullN() == 0 {
 		b.plain = b.Offsets.Values()
+		if len(b.Progress) > 0 {
+			b.plain = b.plain[:min(int(b.Progress[0]), len(b.plain))]
+		}
 	}
 	r.source.mu.Lock()
 	defer r.source.mu.Unlock()
@@ -87,11 +90,7 @@ func (r *Reader) Scan(b *Batch, end int) (changed int) {
 			again, to = int(next[0]) == b.scanned, min(max(int(next[0]), b.scanned+1), end)
 		}
 		if r.partitioned {
-			limit := to
-			number, to = connector.PartitionOf(b.Positions.Value(b.scanned)), b.scanned+1
-			for to < limit && connector.PartitionOf(b.Positions.Value(to)) == number {
-				to++
-			}
+			number, to = connector.PartitionRun(b.Positions, b.scanned, to)
 		}
 		if a := r.assignments[number]; a != nil && !again {
 			changed += r.scanRun(b, a, to)
