@@ -181,6 +181,8 @@ func TestRedactKnowsTheSpellingsOfASecret(t *testing.T) {
 	for value, texts := range map[string][]string{
 		`pa"ss\word`:                            {`pa"ss\word`, `pa\"ss\\word`, `pa\\"ss\\\\word`},
 		"BEGIN KEY\nMIIEvQIBADANBgkqhkiG9w0B\n": {"MIIEvQIBADANBgkqhkiG9w0B"},
+		`hunter2\hunter3`:                       {`hunter2\\\\\\\\hunter3`, "hunter2" + strings.Repeat(`\`, 64) + "hunter3"},
+		`it's "süß"`:                            {`it\'s "süß"`, `it's \\\"s\\u00fc\\u00df\\\"`},
 		"db://app:in%2Furl@host":                {"in/url"},
 		"secret":                                {"secret", "<secret>"},
 	} {
