@@ -31,6 +31,8 @@ const (
 	hashInterval = 2 * time.Second
 	// catalogInterval is how often it reads the catalog itself while there is no hash, as without any table.
 	catalogInterval = 5 * time.Second
+	// lastingFailures is the number of failures in a row to read the catalog after which DESCRIBE MIRROR shows one.
+	lastingFailures = 3
 	// maxRefreshBackoff bounds the delay after a failed refresh, which may have paused the source in vain.
 	maxRefreshBackoff = 2 * time.Minute
 )
@@ -100,6 +102,8 @@ type refreshInputs struct {
 	creator     ident.Name
 	// denial explains why the creator may not change the domain, or is empty.
 	denial string
+	// unreadable means that the mirror shows a failure to read the catalog, which a success must clear.
+	unreadable bool
 	// unfitValues is that of ast.RefreshMirror. skippedRows names the tables that have skipped a row,
 	// whose key the source may now infer as text.
 	unfitValues, skippedRows []ident.Name
@@ -110,6 +114,7 @@ type refreshInputs struct {
 func (ld *Leader) followSource(ctx context.Context, mirror ident.Ref) {
 	var refreshed refreshInputs
 	var logged string
+	sourceFailures := 0
 	backoff := osclock.Backoff{Min: hashInterval, Max: maxRefreshBackoff}
 	for tick := range osclock.Ticks(ctx, hashInterval) {
 		tick.Interval = hashInterval
@@ -118,11 +123,15 @@ func (ld *Leader) followSource(ctx context.Context, mirror ident.Ref) {
 		}
 		inputs, ok := ld.refreshInputs(ctx, mirror)
 		unchanged := reflect.DeepEqual(inputs, refreshed)
-		if !ok || unchanged && inputs.catalogHash != "" || ld.cfg.CheckUpgraded(ctx) != nil {
+		if !ok || unchanged && inputs.catalogHash != "" && !inputs.unreadable || ld.cfg.CheckUpgraded(ctx) != nil {
 			continue
 		}
 		stmt := &ast.RefreshMirror{Name: ast.Ident{Name: mirror.Name}, Automatic: true, UnfitValues: inputs.unfitValues}
-		done, errs := ld.refreshMirror(mirror, stmt, inputs)
+		done, errs := ld.refreshMirror(mirror, stmt, inputs, sourceFailures+1 >= lastingFailures)
+		sourceFailures++
+		if len(errs) == 0 || errs[0].Code != fault.SQLSource {
+			sourceFailures = 0
+		}
 		if ld.verifier != nil && ld.verifier.MarkPending(mirror) != nil {
 			done = false // so that it is tried again
 		}
@@ -160,6 +169,7 @@ func (ld *Leader) refreshInputs(ctx context.Context, mirror ident.Ref) (inputs r
 		return inputs, false
 	}
 	inputs = refreshInputs{definitions: d.Model, creator: def.Head().Mirror.Creator}
+	inputs.unreadable = mirrors.HasUnreadableSource(def.Head().Mirror)
 	inputs.denial = denial(s, inputs.creator, ast.TraitsOf(def).Right, d.Name)
 	if ingestor, ok := mirrors.Ingestor(at.Catalog, mirror.Name); ok {
 		// Without a status there is no hash, and followSource reads the catalog itself.
@@ -196,9 +206,10 @@ func (in *refreshInputs) findLosses(d *registry.Domain, tables []*ast.CreateTabl
 }
 
 // refreshMirror applies the changes of the source as the mirror's creator. If that is denied or fails, it records
-// them as pending. done is false without errors if another change of the domain came between.
+// them as pending. A failure to read the catalog is recorded only if it is lasting. done is false without errors
+// if another change of the domain came between.
 func (ld *Leader) refreshMirror(
-	mirror ident.Ref, stmt *ast.RefreshMirror, inputs refreshInputs,
+	mirror ident.Ref, stmt *ast.RefreshMirror, inputs refreshInputs, lasting bool,
 ) (done bool, errs fault.Diagnostics) {
 	h := call{reference: newReference(), user: inputs.creator, domain: mirror.Domain, stmt: stmt}
 	if inputs.denial != "" {
@@ -206,7 +217,7 @@ func (ld *Leader) refreshMirror(
 		return ld.planRefresh(h, ld.commitPending)
 	}
 	done, errs = ld.planRefresh(h, ld.commitRefresh)
-	if len(errs) > 0 && errs[0].Code != fault.SQLSource {
+	if len(errs) > 0 && (errs[0].Code != fault.SQLSource || lasting && !inputs.unreadable) {
 		stmt.Obstacle = "the refresh has failed and is retried: " + errs[0].Message
 		_, _ = ld.planRefresh(h, ld.commitPending) // the caller logs the first error
 	}

@@ -24,8 +24,8 @@ type refreshQueue struct {
 	waiting map[ident.Ref]queuedRefresh
 	// warnings becomes Candidate.MirrorWarnings.
 	warnings []string
-	// resnapshot is the table of ast.RefreshMirror.Resnapshot, or zero.
-	resnapshot ident.Ref
+	// resnapshots has the tables that must be read again, such as that of ast.RefreshMirror.Resnapshot.
+	resnapshots []ident.Ref
 }
 
 // queuedRefresh is a request, and the index of the change that has made it.
@@ -62,9 +62,14 @@ func (q *refreshQueue) addStatement(c *candidate, change int, s *ast.RefreshMirr
 	case c.entry(table) == nil:
 		c.unknownTarget(change, table, s.Name.Span)
 	default:
-		q.resnapshot = table
-		c.put(change, c.now.Find(table), change)
+		q.resnapshot(c, change, table)
 	}
+}
+
+// resnapshot makes an existing table take another snapshot.
+func (q *refreshQueue) resnapshot(c *candidate, change int, table ident.Ref) {
+	q.resnapshots = append(q.resnapshots, table)
+	c.put(change, c.now.Find(table), change)
 }
 
 // run executes the requests of the mirrors whose clients exist. A later statement may create those of
@@ -85,6 +90,9 @@ func (q *refreshQueue) run(c *candidate) {
 				c.sql.pins.noteChange(c, member.DefName(), nil)
 			}
 			c.put(change, c.withStorageName(member), change)
+		}
+		for _, table := range result.Resnapshots {
+			q.resnapshot(c, change, table)
 		}
 		for _, member := range result.Removed {
 			c.removeWithParts(change, member)

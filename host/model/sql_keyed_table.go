@@ -49,7 +49,7 @@ func (c *candidate) compileKeyedTable(ref ident.Ref, table *ast.CreateTable) *ge
 				"if earlier records have these fields, RESET INGESTOR "+string(ref.Name)+" reads them again"))
 		}
 	}
-	if ref == c.refreshes.resnapshot || mirrors.ChangesSourceTypes(old, table) {
+	if slices.Contains(c.refreshes.resnapshots, ref) || mirrors.ChangesSourceTypes(old, table) {
 		compiled.Serial = c.sqlDomain().NextSerial()
 	}
 	if old == nil || out.Reset != "" {

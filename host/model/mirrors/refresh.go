@@ -63,6 +63,8 @@ type Result struct {
 	Mirror *ast.CreateMirror
 	// Resets has the reason for each table that must lose its rows.
 	Resets map[ident.Ref]string
+	// Resnapshots has the tables that must be read again.
+	Resnapshots []ident.Ref
 	// Warnings names the tables and changes that the mirror does not follow.
 	Warnings []string
 }
@@ -84,7 +86,7 @@ type refresh struct {
 
 // Refresh derives the members of a mirror, for which CanRefresh must hold. It fails only if the source
 // cannot be read. The result then has just the members that a new mirror takes over from the one that it
-// replaces, as it does without Domain.Describe.
+// replaces, as it does without Domain.Describe. A request with an Obstacle records that failure as pending instead.
 func Refresh(d Domain, mirror *ast.CreateMirror, request Request, validator Validator) (Result, fault.Diagnostics) {
 	r := &refresh{
 		Domain: d, Request: request, validator: validator, mirror: mirror, sides: sidesOf(d.After, mirror),
@@ -98,7 +100,12 @@ func Refresh(d Domain, mirror *ast.CreateMirror, request Request, validator Vali
 	query, _ := infer.QueryFor(d.After, mirror.Source) // CanRefresh has accepted it
 	found, err := d.Describe(query)
 	if err != nil {
-		return r.result, infer.SourceError(request.Span, "the tables of the source cannot be read: "+err.Error(), "")
+		reason := "the tables of the source cannot be read: " + err.Error()
+		if request.Obstacle == "" || mirror.Mirror == nil {
+			return r.result, infer.SourceError(request.Span, reason, "")
+		}
+		r.result.Mirror = withUnreadableSource(mirror, reason)
+		return r.result, nil
 	}
 	r.follow(members, found)
 	r.record()
@@ -148,9 +155,36 @@ func (r *refresh) follow(members []*ast.CreateTable, found descriptor.Catalog) {
 	for _, t := range omissions {
 		r.skip(t, t.Skipped)
 	}
+	r.resnapshotReturned(members)
 	r.warnOfTypes()
 	r.warnOfUnmatched("TABLES", r.mirror.Tables, found.Tables)
 	r.warnOfUnmatched("EXCEPT", r.mirror.Except, found.Tables)
+}
+
+// resnapshotReturned requests a snapshot of each member that the last refresh has skipped, and this one follows.
+// Its source table may have been dropped and created again. The captures with a short form notice that themselves.
+func (r *refresh) resnapshotReturned(members []*ast.CreateTable) {
+	if r.mirror.Mirror == nil || r.mirror.Source.Form != "" {
+		return
+	}
+	names := func(list []ast.TableReason) map[string]bool {
+		set := map[string]bool{}
+		for _, t := range list {
+			set[t.Table] = true
+		}
+		return set
+	}
+	wasSkipped, isSkipped := names(r.mirror.Mirror.Skipped), names(r.state.Skipped)
+	for _, member := range members {
+		name, ref := SourceTableName(*member.Inferred), r.After.Ref(member)
+		switch {
+		case !wasSkipped[name] || isSkipped[name] || slices.Contains(r.result.Removed, ref):
+		case r.Obstacle != "":
+			r.skip(*member.Inferred, "it has returned and needs a snapshot, but "+r.Obstacle)
+		default:
+			r.result.Resnapshots = append(r.result.Resnapshots, ref)
+		}
+	}
 }
 
 func (r *refresh) warn(message string) {
@@ -250,7 +284,7 @@ func (r *refresh) record() {
 		delete(r.state.Verified, member.Name)
 	}
 	if more := len(r.state.Skipped) - MaxTables; more > 0 {
-		summary := ast.TableReason{Table: "*", Reason: fmt.Sprintf("%d more tables are skipped", more)}
+		summary := ast.TableReason{Table: allTables, Reason: fmt.Sprintf("%d more tables are skipped", more)}
 		r.state.Skipped = append(r.state.Skipped[:MaxTables], summary)
 	}
 	next := *r.mirror
@@ -270,6 +304,25 @@ func (r *refresh) record() {
 	if r.tables == 0 {
 		r.warn(" has no table yet; it adds those that appear in its source")
 	}
+}
+
+// allTables is the table of an ast.TableReason that concerns more than one.
+const allTables = "*"
+
+// HasUnreadableSource reports whether the last refresh of a stored mirror could not read the tables of its source.
+func HasUnreadableSource(state *ast.MirrorState) bool {
+	return slices.ContainsFunc(state.Pending, func(t ast.TableReason) bool { return t.Table == allTables })
+}
+
+// withUnreadableSource returns a copy of a stored mirror for which HasUnreadableSource holds. It keeps an earlier
+// reason, because the text of an error can differ in each attempt, and each change is stored.
+func withUnreadableSource(mirror *ast.CreateMirror, reason string) *ast.CreateMirror {
+	next := *mirror
+	next.Mirror = new(*mirror.Mirror)
+	if !HasUnreadableSource(next.Mirror) {
+		next.Mirror.Pending = append(slices.Clip(next.Mirror.Pending), ast.TableReason{Table: allTables, Reason: reason})
+	}
+	return &next
 }
 
 // WithVerified returns a copy of a stored mirror with further entries in ast.MirrorState.Verified.
