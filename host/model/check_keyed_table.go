@@ -9,6 +9,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/sql/sqlapi"
 )
 
 // TableChanges is the part of a ResultTable that concerns APPLY CHANGES. Its input has the columns, and
@@ -60,7 +61,7 @@ func (n *node) keyedTable(def *ast.CreateResultTable, plan *ResultTable) {
 		plan.Fingerprint = plan.Fingerprint.with(layouts.Current)
 	}
 	if table != nil {
-		plan.Changes.Partitioned = readsRecords(table)
+		plan.Changes.Partitioned = sqlapi.ReadsKeyedRecords(table)
 		plan.Changes.Captured = table.Captured()
 		plan.Changes.Debezium = table.Decode.Format == ast.InlineDebezium
 		if table.Writable {

@@ -19,11 +19,6 @@ import (
 	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
-// readsRecords reports whether the source of a table has record keys, tombstones and partitions.
-func readsRecords(table *ast.CreateTable) bool {
-	return table.Source.Form.HasSourceOption(descriptor.UpsertsOption)
-}
-
 // rowCodec is like codec, but also decodes the JSON columns of a table.
 func (n *node) rowCodec(def *ast.CreateIngestor, coding ast.Coding) *Codec {
 	rows := n.codec(coding)
@@ -64,7 +59,7 @@ func (n *node) ingestorCodec(def *ast.CreateIngestor) *Codec {
 		if table.Decode.Debezium.Avro {
 			changes.Payloads = codec.Format{Name: "avro", Framing: framing.Avro}
 		}
-		if readsRecords(table) {
+		if sqlapi.ReadsKeyedRecords(table) {
 			changes.Payloads.Message = descriptor.DebeziumMessage
 		}
 		return changes
@@ -75,7 +70,7 @@ func (n *node) ingestorCodec(def *ast.CreateIngestor) *Codec {
 	relaxed := types.NewSchema(schema.Name(), schema.Fields()[:rows.Schema.Len()])
 	extend := func(d codec.Decoder) codec.Decoder {
 		o := changecodec.UpsertOptions{
-			Tombstones: readsRecords(table), Flattened: flattened, Format: rows.Payloads, Columns: columns,
+			Tombstones: sqlapi.ReadsKeyedRecords(table), Flattened: flattened, Format: rows.Payloads, Columns: columns,
 			Snapshots: changes.Snapshots,
 		}
 		if isJSON {
@@ -87,7 +82,7 @@ func (n *node) ingestorCodec(def *ast.CreateIngestor) *Codec {
 		return changecodec.NewUpserts(d, schema, o)
 	}
 	changes.NewDecoder = func() codec.Decoder { return extend(rows.NewDecoder()) }
-	if !readsRecords(table) {
+	if !sqlapi.ReadsKeyedRecords(table) {
 		changes.Plain = rows
 		changes.Paths = rows.Paths
 		if rows.NewDecoderFor != nil {
@@ -164,7 +159,7 @@ func (n *node) ingestorRoutes(def *ast.CreateIngestor, plan *Ingestor) (complete
 		route.Construct = withAssignment(route.Construct, descriptor.ChangeOp, "input."+descriptor.ChangeOp)
 		route.Construct = withAssignment(route.Construct, descriptor.ChangeOmitted, "input."+descriptor.ChangeOmitted)
 	}
-	if readsRecords(table) {
+	if sqlapi.ReadsKeyedRecords(table) {
 		route.Construct = withAssignment(route.Construct, descriptor.ChangeNumber, fmt.Sprintf(
 			"to_unix('millisecond', metadata.timestamp) * %d + CAST(metadata.partition AS I64) + 1",
 			1<<changecodec.PartitionBits))

@@ -119,13 +119,12 @@ func holdsTimes(t arrow.DataType) bool {
 // parquetTerms returns the descriptor that takes the place of the client's if the codec is FROM PARQUET.
 // It reports an error and returns nil if the client cannot have that format.
 func (n *node) parquetTerms(client *ast.CreateClient) *descriptor.Descriptor {
-	d := client.Type.Parquet()
-	if d == nil || client.Plugin {
+	d := client.ParquetTerms()
+	if d == nil {
 		n.r.at(fault.StageCheck, fault.ModelCodec, catalog.CodingOf(n.e.def).Span,
-			"PARQUET is a format of whole files, so it needs a FILE or S3 source or sink", "use JSON, CSV, AVRO or PROTOBUF here")
-		return nil
+			"PARQUET is a format of whole files, so it needs a FILE or S3 source or sink",
+			"use JSON, CSV, AVRO or PROTOBUF here; another connector must declare the trait Parquet")
 	}
-	d.Sink.AnyValues = false // the columns are those of the codec, not of a VALUES clause
 	return d
 }
 

@@ -72,8 +72,9 @@ func (c *candidate) describeTable(table *ast.CreateTable) (*descriptor.SourceTab
 	}
 	query, errs := infer.QueryFor(c.now, table.Source.Connection)
 	parquet := c.now.Client(table).Type.Parquet() // not nil for files and objects
+	isTopic := table.Source.Form.Traits().KeyedRecords
 	format, span := table.Decode.Format, table.Like.Span
-	sampled := (parquet != nil || readsRecords(table)) && (format == ast.InlineJSON || format == ast.InlineCSV)
+	sampled := (parquet != nil || isTopic) && (format == ast.InlineJSON || format == ast.InlineCSV)
 	switch {
 	case errs != nil:
 		return nil, errs
@@ -81,7 +82,7 @@ func (c *candidate) describeTable(table *ast.CreateTable) (*descriptor.SourceTab
 		return nil, missingDecode(table)
 	case table.Captured() && query.Options[descriptor.TableOption] == "":
 		return nil, infer.SourceError(table.Source.Span, "the table does not name its source table", "add SNAPSHOT TABLE 'name'")
-	case readsRecords(table) && !usesRegistry(format) && format != ast.InlineJSON:
+	case isTopic && !usesRegistry(format) && format != ast.InlineJSON:
 		return nil, infer.SourceError(table.Decode.Span, "LIKE SOURCE cannot infer the columns of a topic in this format",
 			"write DECODE JSON, AVRO or PROTOBUF, or declare the columns")
 	case parquet != nil && table.Decode.Codec.Name != "":
@@ -103,6 +104,10 @@ func (c *candidate) describeTable(table *ast.CreateTable) (*descriptor.SourceTab
 		query.Kind = parquet.Kind
 	}
 	found, err := c.describe(query)
+	if name := query.Options[descriptor.TableOption]; err == nil && len(found.Tables) == 0 && name != "" {
+		return nil, infer.SourceError(table.Source.Span, fmt.Sprintf("the source has no table %q", name),
+			"check its spelling and case, and that the client's user may see it")
+	}
 	if err == nil && len(found.Tables) != 1 {
 		err = fmt.Errorf("the connector reports %d tables instead of one", len(found.Tables))
 	}

@@ -254,8 +254,7 @@ func (d *Domain) withErasedInputs(nowNS int64) *Domain {
 	return d.withMarks(updates, nowNS)
 }
 
-// storesByKey reports whether k is a client whose sink keeps a row until it gets a delete. The stored
-// descriptor of a bundled connector has no traits, and the result must not depend on the build.
+// storesByKey reports whether k is a client whose sink keeps a row until it gets a delete.
 func (d *Domain) storesByKey(k Key) bool {
 	if k.Kind != ident.KindClient || !d.Definitions.Has(k) {
 		return false
@@ -265,8 +264,7 @@ func (d *Domain) storesByKey(k Key) bool {
 		Traits struct{ Changes string }
 	}
 	_ = json.Unmarshal([]byte(d.Definitions.At(k).Descriptor), &terms) // an empty one is that of files
-	keyedKinds := []string{"postgres", "kafka", "mysql", "clickhouse", "iceberg_rest"}
-	return slices.Contains(keyedKinds, terms.Kind) || terms.Traits.Changes != ""
+	return terms.Traits.Changes != "" || ast.StoresByKey(terms.Kind)
 }
 
 // SurplusRows returns the update that marks an emitter whose sink may keep rows that its input lacks.

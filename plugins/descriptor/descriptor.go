@@ -225,6 +225,9 @@ func (d Descriptor) Check() error {
 			}
 		}
 	}
+	if err := d.checkRecordTraits(); err != nil {
+		return err
+	}
 	return d.Rules.check()
 }
 

@@ -34,12 +34,17 @@ func TestRoundTrip(t *testing.T) {
 func TestParseRefuses(t *testing.T) {
 	// req: P-004 half: the refusal of the kind is in supervise's tests
 	for want, spoil := range map[string]func(*Descriptor){
-		"not a lower-case name": func(d *Descriptor) { d.Kind = "../x" },
-		"is empty":              func(d *Descriptor) { d.Protocol = Range{3, 2} },
-		"neither source":        func(d *Descriptor) { d.Source = nil },
-		"no valid sha256":       func(d *Descriptor) { d.SHA256 = "abc" },
-		"has type \"float\"":    func(d *Descriptor) { d.Client[0].Type = "float" },
-		"has type \"F64\"":      func(d *Descriptor) { d.Source.Metadata[0].Type = "F64" },
+		"not a lower-case name":      func(d *Descriptor) { d.Kind = "../x" },
+		"is empty":                   func(d *Descriptor) { d.Protocol = Range{3, 2} },
+		"needs a sequence":           func(d *Descriptor) { d.Traits = &Traits{Parquet: true} },
+		`needs the option "upserts"`: func(d *Descriptor) { d.Traits = &Traits{KeyedRecords: true} },
+		`needs the metadata column "key"`: func(d *Descriptor) {
+			d.Traits, d.Source.Options[0].Name = &Traits{KeyedRecords: true}, UpsertsOption
+		},
+		"neither source":     func(d *Descriptor) { d.Source = nil },
+		"no valid sha256":    func(d *Descriptor) { d.SHA256 = "abc" },
+		"has type \"float\"": func(d *Descriptor) { d.Client[0].Type = "float" },
+		"has type \"F64\"":   func(d *Descriptor) { d.Source.Metadata[0].Type = "F64" },
 	} {
 		d := good()
 		spoil(&d)

@@ -147,6 +147,15 @@ type Traits struct {
 	// KeyDeletes means that the source may send DeletePrefix and the bounds of a snapshot in any format. Without
 	// it, a table accepts them only with DECODE JSON.
 	KeyDeletes bool `json:"key_deletes,omitempty"`
+	// KeyedRecords means that the source reads a partitioned log whose records have keys, as Kafka's do. A
+	// table with a key then sets UpsertsOption, and a Tombstone deletes the row of its record's key. The source
+	// must declare that option and the columns of KeyedRecordsMetadata.
+	KeyedRecords bool `json:"keyed_records,omitempty"`
+	// Parquet means that the connector decodes and encodes PARQUET itself, and exchanges columns with the host.
+	// Format.Layout then begins with an Arrow IPC schema message. Each payload of the source is a record
+	// batch message of that schema with 1 to MaxColumnarRows rows, and its Source.Sequence is the number of
+	// the first of them. The sink gets the fields as values, and no payload.
+	Parquet bool `json:"parquet,omitempty"`
 	// SlotCleanup completes the warning "the server keeps its log until you .." about a SlotOption that is
 	// no longer read. "{slot}" stands for its value. If it is empty, there is no warning.
 	SlotCleanup string `json:"slot_cleanup,omitempty"`

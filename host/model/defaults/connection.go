@@ -166,6 +166,9 @@ func (x *expansion) columnValues(s *ast.Sink) bool {
 	if d := x.terms(); d == nil || d.Sink == nil || !d.Sink.AnyValues || len(s.Values.Entries) > 0 || len(inputs) == 0 {
 		return false
 	}
+	if x.catalog.Client(x.def).DeclaredTraits().Parquet && x.catalog.UsesParquet(x.def) { // the codec has the columns
+		return false
+	}
 	schema := x.catalog.SchemaOf(ident.KindRelay, inputs[0].Relay.Name)
 	if schema == nil {
 		return false

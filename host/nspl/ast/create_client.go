@@ -92,6 +92,31 @@ func (c *CreateClient) Traits() descriptor.Traits {
 	return traits
 }
 
+// DeclaredTraits returns the traits that an outside connector has declared itself. Unlike Traits, it has none
+// of a bundled connector. c may be nil.
+func (c *CreateClient) DeclaredTraits() descriptor.Traits {
+	if c == nil || c.Descriptor == nil || c.Descriptor.Builtin || c.Descriptor.Traits == nil {
+		return descriptor.Traits{}
+	}
+	return *c.Descriptor.Traits
+}
+
+// ParquetTerms returns the descriptor of the connector that serves the client for PARQUET, or nil if there is
+// none. The columns of its sink are those of the codec, so it takes no VALUES.
+func (c *CreateClient) ParquetTerms() *descriptor.Descriptor {
+	var d *descriptor.Descriptor
+	if c.DeclaredTraits().Parquet {
+		d = new(*c.Descriptor)
+	} else if !c.Plugin {
+		d = c.Type.Parquet()
+	}
+	if d != nil && d.Sink != nil {
+		d.Sink = new(*d.Sink)
+		d.Sink.AnyValues = false
+	}
+	return d
+}
+
 // DefKind is KindClient.
 func (*CreateClient) DefKind() ident.Kind { return ident.KindClient }
 

@@ -173,6 +173,9 @@ type Layout struct {
 	ProcessingTimes []ident.Name `json:"processing_times,omitempty"`
 	// Constant means that some rows come from the query itself, as with VALUES, and are emitted only once.
 	Constant bool `json:"constant,omitempty"`
+	// KeyedRecords means that a table FROM PLUGIN was compiled for descriptor.Traits.KeyedRecords. It is
+	// recorded because the client can later get a descriptor with other traits.
+	KeyedRecords bool `json:"keyed_records,omitempty"`
 }
 
 // The values of Layout.Dialect that only PostgreSQL's dialect has. Each includes the rules of the one before.

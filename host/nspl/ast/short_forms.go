@@ -3,6 +3,7 @@
 package ast
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 
@@ -311,6 +312,13 @@ func (t ClientType) Parquet() *descriptor.Descriptor {
 		return describe()
 	}
 	return nil
+}
+
+// StoresByKey reports whether the sink of a bundled kind keeps a row until it gets a delete. Their stored
+// descriptors have no traits, and all builds must agree on the result, so it must not change for any kind.
+func StoresByKey(kind string) bool {
+	return slices.Contains([]ClientType{ClientPostgres, ClientKafka, ClientMySQL, ClientClickHouse, ClientIceberg},
+		ClientType(strings.ToUpper(kind)))
 }
 
 // TypeOfKind returns the type of the clients that a connector serves.

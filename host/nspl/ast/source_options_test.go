@@ -22,3 +22,12 @@ func TestHasSourceOption(t *testing.T) {
 		}
 	}
 }
+
+func TestStoresByKeyAgreesWithTheTraits(t *testing.T) {
+	for _, form := range ShortForms {
+		changes := form.Type.Traits().Changes
+		if got := StoresByKey(form.Type.Kind()); got != (changes != "") {
+			t.Errorf("StoresByKey(%q) = %v, but its trait changes is %q", form.Type.Kind(), got, changes)
+		}
+	}
+}

@@ -12,7 +12,6 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
-	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
 // Compiler holds the functions of package sql with the same names. sql.Compiler returns it.
@@ -172,5 +171,12 @@ type Scan struct {
 // DecodesChanges reports whether the codec of a table with a key must be extended to yield deletes, in the
 // fields descriptor.ChangeOp and descriptor.ChangeOmitted.
 func DecodesChanges(t *ast.CreateTable) bool {
-	return t.Source.Form.HasSourceOption(descriptor.UpsertsOption) || t.Decode.Format == ast.InlineDebezium
+	return ReadsKeyedRecords(t) || t.Decode.Format == ast.InlineDebezium
+}
+
+// ReadsKeyedRecords reports whether the source of a compiled table with a key has record keys, tombstones
+// and partitions.
+func ReadsKeyedRecords(t *ast.CreateTable) bool {
+	return t.Source.Form.Traits().KeyedRecords ||
+		t.Compiled != nil && t.Compiled.Layout != nil && t.Compiled.Layout.KeyedRecords
 }

@@ -25,6 +25,7 @@ func Table(ctx *plan.Context, env sqlapi.Environment, t *plan.Table) *sqlapi.Pla
 		g.ingest(g.name, t)
 	}
 	g.result.Layout = t.Layout()
+	g.result.Layout.KeyedRecords = g.pluginHasKeyedRecords(t)
 	g.result.Timing = t.Timing
 	return &g.result
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/sql/plan"
-	"github.com/nervix-go/nervix/host/sql/sqlapi"
 	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
@@ -57,15 +56,16 @@ func (g *generator) keyedTable(t *plan.Table) {
 func (g *generator) ingestChanges(t *plan.Table) {
 	var set []ast.Assignment
 	op := g.constant(plan.Integer(descriptor.OpUpsert))
-	if sqlapi.DecodesChanges(t.Definition) {
+	source := t.Definition.Source
+	upserts := source.Form.Traits().KeyedRecords || g.pluginHasKeyedRecords(t)
+	debezium := t.Definition.Decode.Format == ast.InlineDebezium
+	if upserts || debezium {
 		set = append(g.changeAssignments(t, g.writesRow()), copyInput(descriptor.ChangeOmitted))
 		op = path(ast.ScopeInput, descriptor.ChangeOp)
 	} else {
 		set = g.changeAssignments(t, nil)
 	}
-	source := t.Definition.Source
-	upserts := source.Form.HasSourceOption(descriptor.UpsertsOption)
-	if upserts && t.Definition.Decode.Format != ast.InlineDebezium {
+	if upserts && !debezium {
 		// Without compaction, the record key may only choose the partition, and many rows may share it.
 		compacted := call("contains", path(ast.ScopeMetadata, descriptor.CleanupPolicy), g.constant(plan.String("compact")))
 		op = choose(and(g.writesRow(), compacted), g.constant(plan.Integer(descriptor.OpReplace)), op)
@@ -82,6 +82,17 @@ func (g *generator) ingestChanges(t *plan.Table) {
 	}
 	def.Decode.Debezium = ast.DebeziumOptions{} // the ingestor takes them from its table
 	def.Timestamp = &ast.Timestamp{}
+}
+
+// pluginHasKeyedRecords reports whether a table has a key, and reads an outside connector with
+// descriptor.Traits.KeyedRecords. A table with retained types has no ast.Layout to record that in, and stays as it was.
+func (g *generator) pluginHasKeyedRecords(t *plan.Table) bool {
+	def := t.Definition
+	if len(t.Key) == 0 || def.Source.Form != "" || def.Captured() || def.Writable || g.env.Retained != nil {
+		return false
+	}
+	client, _ := g.env.Catalog.Find(ident.Ref{Kind: ident.KindClient, Name: def.Source.Client.Name}).(*ast.CreateClient)
+	return client.DeclaredTraits().KeyedRecords
 }
 
 // changeAssignments returns the assignments of the columns. hasRow, unless nil, is the condition under which

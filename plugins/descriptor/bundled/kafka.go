@@ -18,9 +18,10 @@ func Kafka() descriptor.Descriptor {
 				Server: []string{"bootstrap.servers"}, Writes: []string{"topic"},
 				Consumers: []descriptor.Consumer{consumer(descriptor.Group, "topic")},
 			},
-			Describes:  true,
-			Bounded:    true,
-			Replayable: true, Handover: true, Reads: "{topic}", BuffersRecords: true,
+			Describes:    true,
+			Bounded:      true,
+			KeyedRecords: true,
+			Replayable:   true, Handover: true, Reads: "{topic}", BuffersRecords: true,
 			LingerKey: "linger.ms", BatchBytesKey: "batch.size", Changes: descriptor.ChangesKeyed,
 		},
 		Client: append([]descriptor.Option{
