@@ -64,8 +64,10 @@ class Channel[T: _Closer](abc.ABC):
     def _serve(self, driver: T) -> None:
         """Calls the reader or writer. It ends by raising `Closed` or the reason of a failure."""
 
-    def _wait(self, ready: Callable[[], object]) -> None:
+    def _wait(self, ready: Callable[[], object], interval: float | None = None) -> None:
         """Waits until `ready` returns a true value. The caller holds `_changed`.
+
+        `ready` is called after each change, and also every `interval` seconds.
 
         It raises `Closed` or `LeaseEndedError` instead if the channel may not continue.
         """
@@ -73,7 +75,7 @@ class Channel[T: _Closer](abc.ABC):
             seconds = self.lease._seconds_left()
             if ready():
                 return
-            self._changed.wait(seconds)
+            self._changed.wait(min((s for s in (seconds, interval) if s is not None), default=None))
         raise Closed
 
     def _run(self, open_: Callable[[], T], labels: dict[str, str]) -> None:

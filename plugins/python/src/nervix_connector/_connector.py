@@ -24,6 +24,7 @@ class Reader(Protocol):
         `cursor` is that of the last checkpoint, and is empty at the beginning of the input. The method is called again
         when it returns. A call that writes no row tells the host that the source has caught up, and such calls back off
         to one in 32 ms. Wait for input for a few seconds at most, because nothing interrupts a driver's call.
+        After a minute without a return or a checkpoint, queries warn that the source may be out of date.
         """
 
     def close(self) -> None:

@@ -28,6 +28,11 @@ from ._wire import REDELIVERY, Connection, Frame, Kind
 _MIN_IDLE_INTERVAL = 0.001
 _MAX_IDLE_INTERVAL = 0.032
 
+# A reader counts as stalled after the first of these without a sign of life. The second is the time between checks.
+_STALL_SECONDS = 60
+_STALL_CHECK_SECONDS = 5
+_STALL_REASON = "the connector's reader has not returned or written a checkpoint for over a minute"
+
 _ROW_OVERHEAD_BYTES = 1 << 20  # what a frame needs beside its longest payload
 
 
@@ -65,6 +70,8 @@ class SourceChannel(Channel[Reader]):
         self._credit_batches = self._credit_bytes = self._credit_rows = 0
         self._reading = True
         self._send_failure: Exception | None = None
+        self._alive_at: float | None = None  # None while the reader waits for the SDK, and once it has finished
+        self._shown_stall = False
 
         self._encoder = _BatchEncoder(OFFSET_COLUMN in request.metadata)
         if isinstance(source, Capture):
@@ -98,6 +105,7 @@ class SourceChannel(Channel[Reader]):
         except Exception:
             # The checkpoints before a lasting failure must still reach the host.
             with self._changed, contextlib.suppress(Closed):
+                self._alive_at = None
                 self._wait_for_sender(self._sequencer.drained)
             raise
         finally:
@@ -120,14 +128,17 @@ class SourceChannel(Channel[Reader]):
                 interval = min(max(2 * interval, _MIN_IDLE_INTERVAL), _MAX_IDLE_INTERVAL)
                 time.sleep(max(0, began + interval - time.monotonic()))
         with self._changed:
+            self._alive_at = None
             self._wait_for_sender(lambda: False)  # it still redelivers
 
     def _put(self, entries: list[Entry], payload_bytes: int) -> None:
         sequencer = self._sequencer
         with self._changed:
+            self._alive_at = None
             self._wait_for_sender(
                 lambda: sequencer.unsent_bytes < _buffer.MAX_BYTES and len(sequencer.unsent) < _buffer.MAX_ENTRIES
             )
+            self._alive_at = time.monotonic()
             if entries:
                 sequencer.extend(entries, payload_bytes)
                 self._changed.notify_all()
@@ -142,18 +153,29 @@ class SourceChannel(Channel[Reader]):
         try:
             while True:
                 with self._changed:
-                    self._wait(lambda: not self._reading or self._can_send())
+                    self._wait(
+                        lambda: not self._reading or self._can_send() or self._stalled() != self._shown_stall,
+                        _STALL_CHECK_SECONDS,
+                    )
                     if not self._reading:
                         return
-                    delivery = self._next_delivery()
+                    stalled = self._stalled()
+                    delivery = self._next_delivery() if self._can_send() else None
                     self._changed.notify_all()
-                self._send(delivery)
+                if stalled != self._shown_stall:
+                    self._shown_stall = stalled
+                    self._send_notice(pb.Notice(transient=_STALL_REASON if stalled else ""))
+                if delivery is not None:
+                    self._send(delivery)
         except Closed:
             pass
         except Exception as error:
             with self._changed:
                 self._send_failure = error
                 self._changed.notify_all()
+
+    def _stalled(self) -> bool:
+        return self._alive_at is not None and time.monotonic() - self._alive_at >= _STALL_SECONDS
 
     def _can_send(self) -> bool:
         if self._credit_batches <= 0 or self._credit_bytes <= 0:
