@@ -4,29 +4,12 @@ package arrowipc
 
 import (
 	"encoding/binary"
-	"unsafe"
 
 	"github.com/apache/arrow-go/v18/arrow"
 	"github.com/apache/arrow-go/v18/arrow/array"
 	"github.com/apache/arrow-go/v18/arrow/bitutil"
 	"github.com/apache/arrow-go/v18/arrow/memory"
-	flatbuffers "github.com/google/flatbuffers/go"
 )
-
-// Node is length and null count of one field, in the order of the schema, parents first.
-type Node struct{ Rows, Nulls int }
-
-// Encoder writes record batch messages without copying values. It is reused: what a call returns is valid until the next call. It
-// belongs to one caller at a time. The zero value is ready.
-type Encoder struct {
-	b       *flatbuffers.Builder
-	nodes   []Node
-	columns [][]byte
-	parts   [][]byte
-	head    []byte
-	spare   [][]byte // scratch buffers for rebased offsets and shifted bits
-	used    int
-}
 
 // Encode gives the encapsulated message of a batch as a list of parts to gather, and its length. The parts alias the batch's buffers,
 // so the batch must be retained until they were written. A batch of a type that layoutOf refuses gives an error.
@@ -41,63 +24,6 @@ func (e *Encoder) Encode(batch arrow.RecordBatch) (parts [][]byte, size int, err
 	}
 	return e.finish(int(batch.NumRows()))
 }
-
-// EncodeRaw does the same for columns that the caller holds as bare buffers: nodes and buffers in the order of the schema, each buffer
-// as IPC wants it (validity may be nil, offsets begin at 0 and have one more entry than rows).
-func (e *Encoder) EncodeRaw(rows int, nodes []Node, buffers [][]byte) (parts [][]byte, size int, err error) {
-	e.nodes = append(e.nodes[:0], nodes...)
-	e.columns = append(e.columns[:0], buffers...)
-	return e.finish(rows)
-}
-
-func (e *Encoder) finish(rows int) ([][]byte, int, error) {
-	if e.b == nil {
-		e.b = flatbuffers.NewBuilder(1024)
-	}
-	b := e.b
-	b.Reset()
-	body := int64(0)
-	for _, c := range e.columns {
-		body += int64(padded(len(c)))
-	}
-	at := body
-	b.StartVector(16, len(e.columns), 8)
-	for i := len(e.columns) - 1; i >= 0; i-- {
-		n := len(e.columns[i])
-		at -= int64(padded(n))
-		b.Prep(8, 16)
-		b.PrependInt64(int64(n))
-		b.PrependInt64(at)
-	}
-	buffers := b.EndVector(len(e.columns))
-	b.StartVector(16, len(e.nodes), 8)
-	for i := len(e.nodes) - 1; i >= 0; i-- {
-		b.Prep(8, 16)
-		b.PrependInt64(int64(e.nodes[i].Nulls))
-		b.PrependInt64(int64(e.nodes[i].Rows))
-	}
-	nodes := b.EndVector(len(e.nodes))
-	b.StartObject(5)
-	b.PrependInt64Slot(0, int64(rows), 0)
-	b.PrependUOffsetTSlot(1, nodes, 0)
-	b.PrependUOffsetTSlot(2, buffers, 0)
-	header := b.EndObject()
-	finishMessage(b, headerRecordBatch, header, body)
-	e.head = appendEnvelope(e.head[:0], b.FinishedBytes())
-	e.parts = append(e.parts[:0], e.head)
-	for _, c := range e.columns {
-		if len(c) == 0 {
-			continue
-		}
-		e.parts = append(e.parts, c)
-		if pad := padded(len(c)) - len(c); pad > 0 {
-			e.parts = append(e.parts, zeros[:pad])
-		}
-	}
-	return e.parts, len(e.head) + int(body), nil
-}
-
-func padded(n int) int { return (n + bufferAlign - 1) &^ (bufferAlign - 1) }
 
 // scratch lends n bytes until the next Encode.
 func (e *Encoder) scratch(n int) []byte {
@@ -199,15 +125,4 @@ func (e *Encoder) offsets(b *memory.Buffer, size, at, n int) (out []byte, first,
 		}
 	}
 	return out, first, last
-}
-
-// EndOfStream is the mark after the last message of a stream.
-var EndOfStream = []byte{0xFF, 0xFF, 0xFF, 0xFF, 0, 0, 0, 0}
-
-// AsBytes views numbers as their bytes in memory, for EncodeRaw. Arrow IPC is little-endian, and so is every machine Nervix runs on.
-func AsBytes[T int32 | int64 | uint64](v []T) []byte {
-	if len(v) == 0 {
-		return nil
-	}
-	return unsafe.Slice((*byte)(unsafe.Pointer(&v[0])), len(v)*int(unsafe.Sizeof(v[0])))
 }

@@ -2,12 +2,7 @@
 
 package arrowipc
 
-import (
-	"encoding/binary"
-
-	"github.com/nervix-go/nervix/host/kernel/fault"
-	"github.com/nervix-go/nervix/host/kernel/ident"
-)
+import "encoding/binary"
 
 // Numbers of the Arrow format (Message.fbs).
 const (
@@ -20,13 +15,27 @@ const (
 	bufferAlign       = 8
 )
 
-func invalid(detail string) error {
-	return fault.New(fault.ArrowInvalid, "arrowipc.Decode", ident.Ref{}, detail, nil)
-}
-
-func refused(detail string) error {
-	return fault.New(fault.ArrowUnsupported, "arrowipc", ident.Ref{}, detail, nil)
-}
+// Numbers of the Arrow format (Schema.fbs, union Type).
+const (
+	typeInt             = 2
+	typeFloat           = 3
+	typeBinary          = 4
+	typeUtf8            = 5
+	typeBool            = 6
+	typeDecimal         = 7
+	typeDate            = 8
+	typeTime            = 9
+	typeTimestamp       = 10
+	typeInterval        = 11
+	typeList            = 12
+	typeStruct          = 13
+	typeFixedSizeBinary = 15
+	typeFixedSizeList   = 16
+	typeMap             = 17
+	typeDuration        = 18
+	typeLargeBinary     = 19
+	typeLargeUtf8       = 20
+)
 
 // message is one encapsulated message whose envelope was checked.
 type message struct {

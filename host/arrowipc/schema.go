@@ -10,28 +10,6 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/decimal"
 )
 
-// Numbers of the Arrow format (Schema.fbs, union Type).
-const (
-	typeInt             = 2
-	typeFloat           = 3
-	typeBinary          = 4
-	typeUtf8            = 5
-	typeBool            = 6
-	typeDecimal         = 7
-	typeDate            = 8
-	typeTime            = 9
-	typeTimestamp       = 10
-	typeInterval        = 11
-	typeList            = 12
-	typeStruct          = 13
-	typeFixedSizeBinary = 15
-	typeFixedSizeList   = 16
-	typeMap             = 17
-	typeDuration        = 18
-	typeLargeBinary     = 19
-	typeLargeUtf8       = 20
-)
-
 // unitMonthDayNano is the only supported IntervalUnit.
 const unitMonthDayNano = 2
 

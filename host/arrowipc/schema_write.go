@@ -3,8 +3,6 @@
 package arrowipc
 
 import (
-	"encoding/binary"
-
 	"github.com/apache/arrow-go/v18/arrow"
 	flatbuffers "github.com/google/flatbuffers/go"
 )
@@ -22,26 +20,6 @@ func SchemaMessage(schema *arrow.Schema) ([]byte, error) {
 	finishMessage(b, headerSchema, header, 0)
 	return appendEnvelope(nil, b.FinishedBytes()), nil
 }
-
-func finishMessage(b *flatbuffers.Builder, kind byte, header flatbuffers.UOffsetT, body int64) {
-	b.StartObject(5)
-	b.PrependInt64Slot(3, body, 0)
-	b.PrependUOffsetTSlot(2, header, 0)
-	b.PrependInt16Slot(0, metadataV5, 0)
-	b.PrependByteSlot(1, kind, 0)
-	b.Finish(b.EndObject())
-}
-
-// appendEnvelope writes continuation mark, padded length and metadata.
-func appendEnvelope(dst, meta []byte) []byte {
-	padded := (len(meta) + bufferAlign - 1) &^ (bufferAlign - 1)
-	dst = binary.LittleEndian.AppendUint32(dst, continuation)
-	dst = binary.LittleEndian.AppendUint32(dst, uint32(padded))
-	dst = append(dst, meta...)
-	return append(dst, zeros[:padded-len(meta)]...)
-}
-
-var zeros [bufferAlign]byte
 
 func writeFields(b *flatbuffers.Builder, fields []arrow.Field) flatbuffers.UOffsetT {
 	offsets := make([]flatbuffers.UOffsetT, len(fields))

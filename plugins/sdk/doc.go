@@ -10,6 +10,11 @@
 // "nervixd connector init" creates such a program. It is started by nervixd, called the host here, and
 // talks to it over the plugin protocol.
 //
+// The package exists in two modules, of which a program can use only one. plugins/go/sdk is small, and
+// does not depend on Arrow or on the server. plugins/sdk is part of the server's module. It adds
+// Payloads.Value and Payloads.ByPartition, and works with the packages inproc, conformance and rowsum.
+// To move to it, change "/plugins/go/" to "/plugins/" in the imports.
+//
 // The SDK handles the handshake, batching, flow control, epochs, the order of redeliveries and
 // logging. It also kills the process and its children when the host exits for any reason. The
 // connector provides the driver, the connection, the positions and the outcome of each payload. It

@@ -78,7 +78,8 @@ func (l *layouts) reset() {
 	if l.full() {
 		l.numbers, l.bytes, l.unsent, l.forget = nil, 0, nil, true
 	}
-	if l.runs = l.runs[:0]; len(l.current) > 0 {
+	l.runs = l.runs[:0]
+	if len(l.current) > 0 {
 		l.begin(0, l.current)
 	}
 }

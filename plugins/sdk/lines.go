@@ -5,8 +5,6 @@ package sdk
 import (
 	"bytes"
 	"slices"
-
-	"github.com/nervix-go/nervix/internal/simd"
 )
 
 // Lines describes the rows that [Batch.AppendLines] added. It is valid until the next row is added.
@@ -71,14 +69,18 @@ func (b *Batch) takeLines(text []byte, longest int) {
 
 // describeLines extends the other columns by the rows of takeLines.
 func (b *Batch) describeLines(positionBytes int) Lines {
-	rows := len(b.ends)
+	b.extendRows(len(b.ends))
+	return Lines{Ends: b.ends, Positions: b.position.reserve(len(b.ends), positionBytes), b: b}
+}
+
+// extendRows extends the errors and the metadata by some rows that are good, and have none set.
+func (b *Batch) extendRows(rows int) {
 	if b.bad {
 		b.errors = append(b.errors, make([]string, rows)...)
 	}
 	for i := range b.meta {
 		b.meta[i].addRows(rows)
 	}
-	return Lines{Ends: b.ends, Positions: b.position.reserve(rows, positionBytes), b: b}
 }
 
 // reserve adds rows values of the given size and returns their bytes, which are not zeroed.
@@ -116,18 +118,4 @@ func (l Lines) SetText(column int, v string) {
 			room = room[copy(room, v):]
 		}
 	}
-}
-
-// copyLines is the SIMD fast path of AppendLines. It uses only the capacity that the batch already
-// has, and returns the number of bytes of text consumed.
-func (b *Batch) copyLines(text []byte, longest int) int {
-	values, offsets := b.payload.values, b.payload.offsets
-	rows := max(min(cap(offsets), b.rowLimit+1)-len(offsets), 0)
-	rows = simd.CopyLines(values[:min(cap(values), b.targetBytes)], text, offsets[len(offsets):][:rows], b.ends[:cap(b.ends)], len(values), longest)
-	if b.ends = b.ends[:rows]; rows == 0 {
-		return 0
-	}
-	offsets = offsets[:len(offsets)+rows]
-	b.payload.values, b.payload.offsets = values[:offsets[len(offsets)-1]], offsets
-	return int(b.ends[rows-1])
 }

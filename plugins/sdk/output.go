@@ -29,11 +29,9 @@ import (
 //	return out.Checkpoint(logPosition)
 type Output struct {
 	ctx     context.Context
-	queue   *chunkQueue
+	writer  chunkWriter
 	request *SourceRequest
 	err     error
-	// recent has the entries that are not in queue yet.
-	recent chunk
 	// rows counts the numbered entries, and checkpointRows is its value at the last checkpoint.
 	rows, checkpointRows uint64
 	cursor               []byte
@@ -114,13 +112,20 @@ func (o *Output) Checkpoint(cursor []byte) error {
 		o.fail(fmt.Errorf("a cursor has %d bytes, the limit is %d", len(cursor), limit))
 	}
 	if o.rows > o.checkpointRows || o.tables.changed || !bytes.Equal(cursor, o.cursor) {
-		o.checkpointTables()
+		if o.tables.changed {
+			o.checkpointTables()
+		}
 		o.cursor = append(o.cursor[:0], cursor...)
 		o.checkpointRows, o.checkpointInSnapshot = o.rows, o.inSnapshot
-		o.recent.add(checkpointEntry, cursor)
+		o.add(checkpointEntry, cursor)
 		o.flush()
+	} else {
+		o.writer.queue.heartbeats.Add(1)
 	}
-	return cmp.Or(o.err, o.ctx.Err())
+	if o.err != nil {
+		return o.err
+	}
+	return o.ctx.Err()
 }
 
 var errNoTable = errors.New("a Reader of WithCapture must write to Output.Table")
@@ -144,17 +149,24 @@ func (o *Output) addInvalid(reason string) { o.addNumbered(invalidEntry, []byte(
 
 func (o *Output) addNumbered(kind entryKind, data []byte) {
 	o.rows++
-	o.recent.add(kind, data)
-	if o.recent.full() {
-		o.flush()
+	o.add(kind, data)
+}
+
+// add appends an entry, unless the source has failed.
+func (o *Output) add(kind entryKind, data []byte) {
+	if o.err == nil && !o.writer.fits(kind, len(data)) {
+		o.err = o.writer.extend(o.ctx, len(data))
+	}
+	if o.err == nil {
+		o.writer.add(kind, data)
 	}
 }
 
+// flush passes on the entries so far, unless the source has failed.
 func (o *Output) flush() {
 	if o.err == nil {
-		o.err = o.queue.put(o.ctx, &o.recent)
+		o.writer.publish()
 	}
-	o.recent.reset()
 }
 
 // readAll calls r.Read until it fails or o.ctx ends, and returns the reason.
@@ -170,7 +182,7 @@ func (o *Output) readAll(r Reader) error {
 		if o.err != nil || err != nil {
 			return cmp.Or(o.err, err)
 		}
-		if len(o.recent.entries) > 0 { // reports need no checkpoint
+		if o.writer.entries > int(o.writer.chunk.published.Load()) { // reports need no checkpoint
 			o.flush()
 		}
 		if o.rows > before {
@@ -178,9 +190,10 @@ func (o *Output) readAll(r Reader) error {
 			continue
 		}
 		idle.emptyReads++
+		o.writer.queue.heartbeats.Add(1)
 		if !caughtUp {
 			caughtUp = true
-			o.recent.add(caughtUpEntry, nil)
+			o.add(caughtUpEntry, nil)
 			o.flush()
 		}
 	}

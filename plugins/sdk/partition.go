@@ -41,7 +41,7 @@ func (p Payloads) ByPartition() iter.Seq2[string, Payloads] {
 				columns[c] = take(p.batch.Column(c), rows[directory])
 			}
 			record := array.NewRecordBatch(p.batch.Schema(), columns, int64(len(rows[directory])))
-			if !yield(columns[column].(*array.String).Value(0), payloadsOf(record, p.end > 0)) {
+			if !yield(columns[column].(*array.String).Value(0), Payloads{columnsOf(record), p.end}) {
 				return
 			}
 		}

@@ -6,34 +6,15 @@ import (
 	"bytes"
 	"time"
 
-	"github.com/apache/arrow-go/v18/arrow"
-	"github.com/apache/arrow-go/v18/arrow/array"
-
-	"github.com/nervix-go/nervix/plugins/descriptor"
+	"github.com/nervix-go/nervix/host/arrowipc"
 	"github.com/nervix-go/nervix/plugins/wire"
 )
 
 // Payloads holds the payloads that a sink must write, in order. It is valid only during the call of
 // Publish.
 type Payloads struct {
-	ids     *array.Uint64
-	payload *array.Binary
-	batch   arrow.RecordBatch
-	headers *array.Binary // nil if the emitter writes none
-	end     int           // bytes of each value that follow its payload: 1 in a block of lines, else 0
-}
-
-// payloadsOf wraps a batch whose schema has passed wire.CheckSinkSchema.
-func payloadsOf(b arrow.RecordBatch, lines bool) Payloads {
-	columns := b.Columns()
-	p := Payloads{ids: columns[0].(*array.Uint64), payload: columns[1].(*array.Binary), batch: b}
-	if last := len(columns) - 1; b.ColumnName(last) == descriptor.Headers.Name {
-		p.headers = columns[last].(*array.Binary)
-	}
-	if lines {
-		p.end = 1
-	}
-	return p
+	payloadColumns
+	end int // bytes of each value that follow its payload: 1 in a block of lines, else 0
 }
 
 // Len returns the number of payloads.
@@ -48,9 +29,17 @@ func (p Payloads) Payload(i int) []byte {
 	return value[:len(value)-p.end]
 }
 
-// Value returns a column of SinkRequest.Values, with one value for each payload. DATETIME is an
-// array.Timestamp in nanoseconds, VEC an array.List, and ARRAY nested array.FixedSizeList values.
-func (p Payloads) Value(column int) arrow.Array { return p.batch.Column(2 + column) }
+// ArrowStream returns the batch as an Arrow IPC stream, for an Arrow library of the caller's choice.
+// Its columns are the IDs, the payloads, those of SinkRequest.Values, and the headers if there are any.
+// With Sink.Lines, a payload may end with a newline there. The result is a copy that stays valid after
+// Publish.
+func (p Payloads) ArrowStream() ([]byte, error) {
+	messages, err := p.messages()
+	if err != nil {
+		return nil, err
+	}
+	return bytes.Join(append(messages, arrowipc.EndOfStream), nil), nil
+}
 
 // Headers returns the headers of payload i for descriptor.EachHeader, or nil if it has none.
 func (p Payloads) Headers(i int) []byte {

@@ -23,7 +23,7 @@ func TestBytesOfPayloads(t *testing.T) {
 	defer batch.Release()
 	for from, want := range []int{12, 12, 8, 0} {
 		part := batch.NewSlice(int64(from), 3)
-		if got := payloadsOf(part, false).Bytes(); got != want {
+		if got := (Payloads{payloadColumns: columnsOf(part)}).Bytes(); got != want {
 			t.Errorf("%d bytes from payload %d on, want %d", got, from, want)
 		}
 		part.Release()

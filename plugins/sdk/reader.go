@@ -25,6 +25,10 @@ type Reader interface {
 	// to one in 32 ms. Read returns io.EOF at the end of a finite input. After another error, the host
 	// opens a new Reader at the last durable checkpoint.
 	//
+	// If Read neither returns nor calls Checkpoint for a minute, queries warn that the source may be out of
+	// date. Nothing interrupts it, so give each call of a driver a timeout. To wait longer, repeat the last
+	// checkpoint.
+	//
 	// ctx ends only when the source is closed. Read must then return promptly.
 	Read(ctx context.Context, cursor []byte, out *Output) error
 	// Close releases the reader's resources. It is called once, even if Open failed, and never during Read.

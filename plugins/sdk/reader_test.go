@@ -185,6 +185,94 @@ func TestSnapshotBeginsWhenEarlierCheckpointsAreDurable(t *testing.T) {
 	})
 }
 
+// The Reader and its channel run at the same time here, and acknowledged chunks are reused.
+func TestReaderPassesRowsOfAnySize(t *testing.T) {
+	const rows = 40_000
+	row := func(i int) []byte {
+		size := i % 50
+		if i%4001 == 0 {
+			size = chunkBytes - 5 + i/4001
+		}
+		return bytes.Repeat([]byte{'a' + byte(i%26)}, size+1)
+	}
+	h := openReader(t, readFunc(func(_ []byte, out *Output) error {
+		out.request.Environment.MaxPayload = 2 * chunkBytes
+		for i := range rows {
+			out.Insert(row(i))
+			if i%3 == 0 || i == rows-1 {
+				_ = out.Checkpoint([]byte(strconv.Itoa(i + 1)))
+			}
+		}
+		return io.EOF
+	}), ReplayVaries, SourceRequest{})
+	next, cursor := 0, ""
+	for err := error(nil); err != io.EOF; h.acknowledge() {
+		h.batch.reset()
+		err = h.source.Read(t.Context(), h.batch)
+		h.sent = h.rows()
+		for _, sent := range h.sent {
+			if len(sent.position) > rowPositionBytes {
+				c, _ := parseCheckpoint(sent.position)
+				cursor = string(c.cursor)
+				require.Equal(t, cursor, strconv.Itoa(int(c.rows)))
+				continue
+			}
+			if sent.word != string(row(next)) || sent.offset != int64(next) || rowsThrough(sent.position) != uint64(next+1) {
+				t.Fatalf("row %d has %d bytes, offset %d and position %x", next, len(sent.word), sent.offset, sent.position)
+			}
+			next++
+		}
+	}
+	require.Equal(t, next, rows)
+	require.Equal(t, cursor, strconv.Itoa(rows))
+}
+
+func TestCheckpointAfterALargeBatchFollowsAlone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := openReader(t, readFunc(func(cursor []byte, out *Output) error {
+			if len(cursor) > 0 {
+				<-out.ctx.Done()
+				return nil
+			}
+			for range largeBatchRows {
+				out.Insert([]byte("row"))
+			}
+			return out.Checkpoint([]byte("end"))
+		}), ReplayDeterministic, SourceRequest{})
+		require.NoError(t, h.read(1000))
+		require.Equal(t, len(h.sent), largeBatchRows)
+		require.NoError(t, h.read(1000))
+		last, _ := parseCheckpoint(h.sent[largeBatchRows].position)
+		require.Equal(t, string(last.cursor), "end")
+		require.Equal(t, last.rows, uint64(largeBatchRows))
+	})
+}
+
+func TestStalledReaderIsReported(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		release := make(chan struct{})
+		h := openReader(t, readFunc(func(cursor []byte, out *Output) error {
+			select {
+			case <-release:
+			case <-out.ctx.Done():
+			}
+			return out.Checkpoint(cursor)
+		}), ReplayVaries, SourceRequest{})
+		after := func(d time.Duration) string {
+			for end := time.Now().Add(d); time.Now().Before(end); {
+				require.NoError(t, h.read(10))
+			}
+			return h.batch.status.transient
+		}
+		require.Equal(t, after(stallTimeout-5*time.Second), "")
+		require.Equal(t, after(10*time.Second), stallReason)
+		release <- struct{}{}
+		require.Equal(t, after(5*time.Second), "")
+		close(release)
+		require.Equal(t, after(2*stallTimeout), "")
+	})
+}
+
 func TestReaderRedeliversFromMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const rows = 3 * chunkEntries

@@ -133,7 +133,8 @@ func setUpTLS() (*tls.Config, error) {
 			if strings.HasSuffix(line, "|grpc|\n") {
 				line = line[:len(line)-1] + certificate + "\n"
 			}
-			if _, _ = stdout.WriteString(line); err != nil {
+			_, _ = stdout.WriteString(line)
+			if err != nil {
 				return
 			}
 		}

@@ -11,7 +11,6 @@ import (
 
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
-	"github.com/nervix-go/nervix/host/arrowipc"
 	"github.com/nervix-go/nervix/plugins/wire"
 )
 
@@ -122,7 +121,7 @@ func (c *sinkChannel) run() {
 	if c.warnings != nil {
 		c.warnings.attach(c.conn, c.id)
 	}
-	reader, err := arrowipc.NewReader(wire.SinkSchema, arrowipc.Limits{})
+	decoder, err := newPayloadDecoder(nil)
 	for err == nil {
 		var o offer
 		select {
@@ -133,8 +132,8 @@ func (c *sinkChannel) run() {
 			break
 		}
 		if o.h.Kind != wire.KindSchema {
-			err = c.recovery.run(func() error { return c.attempt(reader, o) })
-		} else if reader, err = sinkReader(o.body.Bytes()); err != nil {
+			err = c.recovery.run(func() error { return c.attempt(decoder, o) })
+		} else if decoder, err = newPayloadDecoder(o.body.Bytes()); err != nil {
 			_ = c.fail(err.Error())
 		}
 		o.release()
@@ -165,19 +164,8 @@ func (c *sinkChannel) discardOffers() {
 	}
 }
 
-func sinkReader(message []byte) (*arrowipc.Reader, error) {
-	schema, err := arrowipc.ParseSchema(message)
-	if err == nil {
-		err = wire.CheckSinkSchema(schema)
-	}
-	if err != nil {
-		return nil, err
-	}
-	return arrowipc.NewReader(schema, arrowipc.Limits{})
-}
-
 // attempt publishes or commits, and sends the answer.
-func (c *sinkChannel) attempt(reader *arrowipc.Reader, o offer) error {
+func (c *sinkChannel) attempt(decoder *payloadDecoder, o offer) error {
 	var a Answers
 	err := c.broken
 	switch {
@@ -185,7 +173,7 @@ func (c *sinkChannel) attempt(reader *arrowipc.Reader, o offer) error {
 	case o.h.Kind == wire.KindCommit:
 		err = c.commit(o)
 	default:
-		err = c.publish(reader, o, &a)
+		err = c.publish(decoder, o, &a)
 	}
 	if err != nil {
 		a.a.Failure, a.a.Definitive = cmp.Or(err.Error(), "failed"), IsDefinitive(err)
@@ -215,11 +203,15 @@ func (c *sinkChannel) fail(reason string) error {
 	return c.conn.Write(wire.Header{Kind: wire.KindFailed, Channel: c.id}, []byte(reason[:min(len(reason), maxFailureBytes)]))
 }
 
-func (c *sinkChannel) publish(reader *arrowipc.Reader, o offer, a *Answers) error {
-	batch, err := reader.Decode(o.body)
+func (c *sinkChannel) publish(decoder *payloadDecoder, o offer, a *Answers) error {
+	columns, err := decoder.decode(o.body)
 	if err != nil {
 		return err
 	}
-	defer batch.Release()
-	return c.sink.Publish(o.ctx, payloadsOf(batch, o.h.Flags&wire.FlagLines != 0), a)
+	defer columns.release()
+	p := Payloads{payloadColumns: columns}
+	if o.h.Flags&wire.FlagLines != 0 {
+		p.end = 1
+	}
+	return c.sink.Publish(o.ctx, p, a)
 }

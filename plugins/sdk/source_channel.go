@@ -133,7 +133,8 @@ func (c *sourceChannel) controlLocked(body []byte) {
 }
 
 func (c *sourceChannel) interruptLocked() {
-	if c.mu.urgent = true; c.mu.interrupt != nil {
+	c.mu.urgent = true
+	if c.mu.interrupt != nil {
 		c.mu.interrupt()
 	}
 }
@@ -265,7 +266,8 @@ func (c *sourceChannel) serve(r requests) error {
 			return nil
 		}
 		c.polling, c.fetched, c.batch.status.pollError = true, c.fetched || err == nil, ""
-		if c.reopen = IsReopen(err); err != nil {
+		c.reopen = IsReopen(err)
+		if err != nil {
 			c.batch.status.pollError = err.Error()
 		}
 	}
@@ -390,7 +392,8 @@ func (c *sourceChannel) send(flags uint8) error {
 	b := c.batch
 	var before, after pluginv1.Notice
 	if b.status.extended {
-		if b.describeStatus(&after); b.Rows() > 0 {
+		b.describeStatus(&after)
+		if b.Rows() > 0 {
 			b.describeRows(&before)
 		}
 		b.marks.describe(&before, &after)
@@ -419,7 +422,7 @@ func (c *sourceChannel) sendRows(flags uint8) error {
 	}
 	if !c.sent[index] {
 		c.sent[index] = true
-		m, err := arrowipc.SchemaMessage(wire.SourceSchema(c.terms.Metadata, c.omitted, c.batch.bad))
+		m, err := sourceSchemaMessage(c.terms.Metadata, c.omitted, c.batch.bad)
 		if err != nil {
 			return err
 		}

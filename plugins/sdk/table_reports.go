@@ -30,7 +30,7 @@ func (o *Output) reportProgress(f *follower) {
 
 func (o *Output) report(kind entryKind, r tableReport) {
 	text, _ := json.Marshal(r) // none of its types can fail
-	o.recent.add(kind, text)
+	o.add(kind, text)
 }
 
 // captureReports passes the reports of an Output to the host, in the order of its rows.

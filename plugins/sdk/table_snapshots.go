@@ -126,19 +126,16 @@ func (o *Output) abandonSnapshot(f *follower) {
 	if f.checkpointed == snapshotRunning {
 		f.checkpointed = snapshotNeeded
 		o.addTableStates()
-		o.recent.add(checkpointEntry, o.cursor)
+		o.add(checkpointEntry, o.cursor)
 	}
 	if f.resumable {
 		f.resumable = false
-		o.recent.add(barrierEntry, nil)
+		o.add(barrierEntry, nil)
 	}
 }
 
-// checkpointTables precedes a checkpoint, and adds the states that have changed.
+// checkpointTables precedes a checkpoint if a state has changed, and adds all states.
 func (o *Output) checkpointTables() {
-	if !o.tables.changed {
-		return
-	}
 	o.tables.changed = false
 	for _, f := range o.tables.followers {
 		f.checkpointed = f.snapshot
@@ -152,5 +149,5 @@ func (o *Output) addTableStates() {
 	for _, f := range o.tables.followers {
 		o.scratch = binary.LittleEndian.AppendUint64(o.scratch, f.identity|uint64(f.checkpointed))
 	}
-	o.recent.add(tablesEntry, o.scratch)
+	o.add(tablesEntry, o.scratch)
 }

@@ -71,3 +71,18 @@ func parseHeader(b []byte) (Header, bool) {
 	}
 	return h, h.Kind.valid() && b[sharedAt] <= 1 && b[7] == 0
 }
+
+// Indexes of the two schemas a source sends: rows that are all good go without the error column.
+const (
+	SchemaGood   = 0
+	SchemaErrors = 1
+)
+
+// Limits of the layouts of one source channel.
+const (
+	// MaxLayoutBytes bounds one layout.
+	MaxLayoutBytes = 1 << 20
+	// MaxLayouts and MaxLayoutTableBytes bound the layouts that are numbered at a time.
+	MaxLayouts          = 2048
+	MaxLayoutTableBytes = 8 << 20
+)

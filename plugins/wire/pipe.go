@@ -47,7 +47,8 @@ func (p *pipeEnd) Close() error {
 
 // send takes the body over.
 func (p *pipeEnd) send(h Header, body *memory.Buffer) error {
-	if h.Length = 0; body != nil {
+	h.Length = 0
+	if body != nil {
 		h.Length = uint32(body.Len())
 	}
 	f := handed{h, body}

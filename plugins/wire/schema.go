@@ -9,12 +9,6 @@ import (
 	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
-// Indexes of the two schemas a source sends: rows that are all good go without the error column.
-const (
-	SchemaGood   = 0
-	SchemaErrors = 1
-)
-
 // SinkSchema is the schema of batches to a sink.
 var SinkSchema = arrow.NewSchema([]arrow.Field{
 	{Name: "id", Type: arrow.PrimitiveTypes.Uint64},
@@ -54,12 +48,3 @@ func ColumnType(t string) arrow.DataType {
 	}
 	return arrow.BinaryTypes.String
 }
-
-// Limits of the layouts of one source channel.
-const (
-	// MaxLayoutBytes bounds one layout.
-	MaxLayoutBytes = 1 << 20
-	// MaxLayouts and MaxLayoutTableBytes bound the layouts that are numbered at a time.
-	MaxLayouts          = 2048
-	MaxLayoutTableBytes = 8 << 20
-)
