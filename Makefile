@@ -222,9 +222,10 @@ upgrade-test: build previous
 apidiff:
 	GO=$(GO) tools/api/check.sh
 
-# The guest SDKs are separate modules. This needs cargo; wasm/guest/check.sh also rebuilds their guests.
+# These SDKs are separate modules. This needs cargo; wasm/guest/check.sh also rebuilds their guests.
 .PHONY: kit-test
 kit-test:
+	$(GO) test -C $(GO_SDK) -vet=off ./...
 	cd wasm/guest/go && GOWORK=off $(GO) vet ./... && GOWORK=off $(GO) test ./...
 	cd wasm/guest/rust && CARGO_TARGET_DIR=$(abspath $(BIN))/cargo cargo test --quiet --offline
 
@@ -244,6 +245,7 @@ lint: ## run vet and staticcheck
 	$(GO) vet -tags capi ./...
 	$(GO) tool -modfile=tools/go.mod staticcheck -tags capi ./...
 	$(GO) vet -C plugins/onnx .
+	$(GO) vet -C $(GO_SDK) ./...
 	$(GO) vet -C $(LAKE) ./...
 	$(GO) vet -C $(LAKE_COMMAND) .
 	$(GO) vet -C $(MONGODB) .
@@ -252,7 +254,7 @@ lint: ## run vet and staticcheck
 # Reports the known vulnerabilities that a released program or library can reach, including those of Go itself.
 # It downloads Go's vulnerability database.
 GOVULNCHECK = $(GO) run golang.org/x/vuln/cmd/govulncheck@v1.11.0
-SHIPPED_MODULES = . $(LAKE) $(LAKE_COMMAND) $(MONGODB) plugins/onnx wasm/guest/go
+SHIPPED_MODULES = . $(LAKE) $(LAKE_COMMAND) $(MONGODB) $(GO_SDK) plugins/onnx wasm/guest/go
 .PHONY: vulncheck
 vulncheck: ## check the dependencies for known vulnerabilities
 	status=0; for module in $(SHIPPED_MODULES); do \
@@ -273,7 +275,13 @@ generate: ## regenerate protocol code and reference pages
 	./host/wire/generate.sh
 	./host/wire/generate.sh wasm/protocol/fbs wasm/protocol/gen
 	./plugins/proto/v1/generate.sh
-	$(MAKE) manual
+	$(MAKE) go-sdk manual
+
+# The copies of the connector SDK in its own module.
+GO_SDK := plugins/go
+.PHONY: go-sdk
+go-sdk:
+	$(GO) run ./internal/sdkgen
 
 # The generated parts of the manual.
 .PHONY: manual

@@ -13,7 +13,6 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 
 	"github.com/nervix-go/nervix/plugins/descriptor"
@@ -24,6 +23,7 @@ var templates embed.FS
 
 const (
 	module       = "github.com/nervix-go/nervix"
+	goSDKDir     = "plugins/go"
 	pythonSDKDir = "plugins/python"
 )
 
@@ -78,11 +78,13 @@ func (p Project) Files() (map[string]string, error) {
 
 // requirement returns the lines of go.mod or requirements.txt that select the SDK.
 func (p Project) requirement() (string, error) {
+	const goSDK = module + "/" + goSDKDir
 	switch {
 	case p.Language != "go" && p.Language != "python":
 		return "", fmt.Errorf("--language %q is unknown: use go or python", p.Language)
 	case p.Checkout == "" && p.Language == "go":
-		return "", nil // the first build adds it
+		// The first build resolves the version. Without this line, it would search the server's module too.
+		return "require " + goSDK + " latest", nil
 	case p.Checkout == "":
 		return "nervix-connector @ git+https://" + module + "#subdirectory=" + pythonSDKDir, nil
 	}
@@ -90,14 +92,19 @@ func (p Project) requirement() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	pythonSDK := filepath.Join(checkout, pythonSDKDir)
-	if _, err := os.Stat(pythonSDK); err != nil {
+	sdk := filepath.Join(checkout, goSDKDir)
+	if p.Language == "python" {
+		sdk = filepath.Join(checkout, pythonSDKDir)
+	}
+	if _, err := os.Stat(sdk); err != nil {
 		return "", fmt.Errorf("--checkout %s is not the root of a current clone of Nervix: %w", p.Checkout, err)
 	}
-	if p.Language == "go" {
-		return fmt.Sprintf("require %s v0.0.0\n\nreplace %[1]s => %s", module, strconv.Quote(checkout)), nil
+	if p.Language == "python" {
+		return "nervix-connector @ " + (&url.URL{Scheme: "file", Path: sdk}).String(), nil
 	}
-	return "nervix-connector @ " + (&url.URL{Scheme: "file", Path: pythonSDK}).String(), nil
+	// The second replacement lets the project use packages of the server's module, such as rowsum.
+	const lines = "require %[1]s v0.0.0\n\nreplace %[1]s => %[2]q\n\nreplace %[3]s => %[4]q"
+	return fmt.Sprintf(lines, goSDK, sdk, module, checkout), nil
 }
 
 // Write creates files below a directory.

@@ -13,10 +13,10 @@ import (
 
 func TestRequirementOfTheSDK(t *testing.T) {
 	root := t.TempDir()
-	require.NoError(t, Write(root, map[string]string{"my #1/plugins/python/pyproject.toml": ""}))
+	require.NoError(t, Write(root, map[string]string{"my #1/plugins/python/pyproject.toml": "", "my #1/plugins/go/go.mod": ""}))
 	checkout := filepath.Join(root, "my #1")
 	for _, c := range []struct{ language, checkout, file, end string }{
-		{"go", "", "go.mod", "go 1.27\n"},
+		{"go", "", "go.mod", "require github.com/nervix-go/nervix/plugins/go latest\n"},
 		{"go", checkout, "go.mod", `replace github.com/nervix-go/nervix => "` + checkout + "\"\n"},
 		{"python", "", "requirements.txt", "/nervix-go/nervix#subdirectory=plugins/python\n"},
 		{"python", checkout, "requirements.txt", "/my%20%231/plugins/python\n"},

@@ -33,6 +33,8 @@ var empty = regexp.MustCompile(`^(utils?|common|helpers?|managers?|types|misc)(_
 
 var generated = regexp.MustCompile(`(?m)^// Code generated .* DO NOT EDIT\.$`)
 
+var packageComment = regexp.MustCompile(`(?m)^// Package \w+ `)
+
 // Finding is one broken rule. Path is a file or a package, relative to the root; Rule is a stable word for exceptions.
 type Finding struct{ Path, Rule, Text string }
 
@@ -88,7 +90,12 @@ func Check(root string) (Report, error) {
 func (r *Report) hard(path, rule, text string) { r.Hard = append(r.Hard, Finding{path, rule, text}) }
 
 func (r *Report) file(name string, text []byte, packages map[string]*pkg) {
-	if generated.Match(text) {
+	dir := filepath.ToSlash(filepath.Dir(name))
+	if packages[dir] == nil {
+		packages[dir] = &pkg{}
+	}
+	if generated.Match(text) { // it may still have the comment of a package with other files
+		packages[dir].commented = packages[dir].commented || packageComment.Match(text)
 		return
 	}
 	base, test := filepath.Base(name), strings.HasSuffix(name, "_test.go")
@@ -110,10 +117,6 @@ func (r *Report) file(name string, text []byte, packages map[string]*pkg) {
 	if err != nil {
 		r.hard(name, "syntax", err.Error())
 		return
-	}
-	dir := filepath.ToSlash(filepath.Dir(name))
-	if packages[dir] == nil {
-		packages[dir] = &pkg{}
 	}
 	if !test {
 		packages[dir].files++

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package reader tests a connector on sdk.Reader against a node.
+// Package reader tests outside connectors against a node: one on sdk.Reader, and others with the traits
+// of bundled connectors.
 package reader

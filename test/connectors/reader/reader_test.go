@@ -28,12 +28,24 @@ type fixture struct {
 	file string
 }
 
-// install returns a new directory with the connector of a kind.
-func install(t *testing.T, program, kind string) (dir string) {
+// build compiles the connector in a directory, and returns the path of its program.
+func build(t testing.TB, dir string) string {
+	program := filepath.Join(t.TempDir(), filepath.Base(dir))
+	out, err := exec.Command("go", "build", "-C", dir, "-o", program, ".").CombinedOutput()
+	if err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	return program
+}
+
+// install returns a new directory in which a program is the connector of some kinds.
+func install(t testing.TB, program string, kinds ...string) (dir string) {
 	dir = t.TempDir()
-	installed := filepath.Join(dir, kind)
-	nodes.NoError(t, os.Link(program, installed))
-	nodes.WriteFile(t, installed+".json", nodes.Must(exec.Command(installed, "--descriptor").Output()))
+	for _, kind := range kinds {
+		installed := filepath.Join(dir, kind)
+		nodes.NoError(t, os.Link(program, installed))
+		nodes.WriteFile(t, installed+".json", nodes.Must(exec.Command(installed, "--descriptor").Output()))
+	}
 	return dir
 }
 
@@ -82,10 +94,7 @@ func (f *fixture) crash() {
 }
 
 func TestReader(t *testing.T) {
-	program := filepath.Join(t.TempDir(), "journal")
-	if out, err := exec.Command("go", "build", "-o", program, "./testdata/journal").CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
+	program := build(t, "testdata/journal")
 	for _, kind := range []string{"log", "varying"} {
 		t.Run("changes/"+kind, func(t *testing.T) { appliesChanges(t, start(t, program, kind)) })
 	}
@@ -101,8 +110,17 @@ func TestReader(t *testing.T) {
 			nodes.VerifyConnector(t, dir, filepath.Join(dir, kind), config, holding)
 		})
 	}
+	t.Run("parquet", func(t *testing.T) { exchangesColumns(t, start(t, program, "columns")) })
 	t.Run("formats", func(t *testing.T) { deletesInAnyFormat(t, start(t, program, "log")) })
 	t.Run("mirror", func(t *testing.T) { mirrorsTables(t, start(t, program, "tables")) })
+	t.Run("returning table", func(t *testing.T) {
+		t.Parallel()
+		readsReturnedTable(t, start(t, program, "tables"))
+	})
+	t.Run("failing describe", func(t *testing.T) {
+		t.Parallel()
+		showsFailingDescribe(t, start(t, program, "tables"))
+	})
 	t.Run("no capture", func(t *testing.T) { refusesToCapture(t, start(t, program, "log")) })
 	t.Run("counts once", func(t *testing.T) { countsOnce(t, start(t, program, "log")) })
 	t.Run("warns", func(t *testing.T) {
@@ -167,14 +185,47 @@ func mirrorsTables(t *testing.T, f *fixture) {
 
 	f.Run("CREATE TABLE own (id BIGINT PRIMARY KEY) FROM PLUGIN c " + options + " SNAPSHOT TABLE 'a'")
 	f.await("SELECT sum(id) FROM own", "5")
+	f.refuses("CREATE TABLE zz (LIKE SOURCE) FROM PLUGIN c "+options+" SNAPSHOT TABLE 'zz'", `the source has no table "zz"`)
 	f.refuses("CREATE TABLE raw (id BIGINT) FROM PLUGIN c "+options+" DECODE JSON", "only SQL tables that have a key")
 	f.refuses("CREATE MIRROR n FROM PLUGIN c OPTIONS {'table' = 'a'}", "sets the option 'table' itself")
 	f.refuses("CREATE MIRROR n FROM PLUGIN c "+options+" TO PLUGIN c", "the tables that it reads")
 }
 
+func readsReturnedTable(t *testing.T, f *fixture) {
+	f.write(`a {"id":1}`)
+	f.Run("CREATE MIRROR m FROM PLUGIN c OPTIONS {'file' = '" + f.file + "'}")
+	f.Expect("SELECT id FROM m_a", "1")
+	nodes.WriteFile(t, f.file+".hidden", []byte("a"))
+	f.awaitDescribed("it was dropped", true)
+
+	// The table comes back with another row, of which the connector's log has no change.
+	journal := nodes.Must(os.OpenFile(f.file, os.O_WRONLY, 0))
+	nodes.Must(journal.WriteString(`a {"id":2}`))
+	nodes.NoError(t, errors.Join(journal.Close(), os.Remove(f.file+".hidden")))
+	f.await("SELECT id FROM m_a", "2")
+}
+
+func showsFailingDescribe(t *testing.T, f *fixture) {
+	f.write(`a {"id":1}`)
+	f.Run("CREATE MIRROR m FROM PLUGIN c OPTIONS {'file' = '" + f.file + "'}")
+	nodes.WriteFile(t, f.file+".hidden", []byte("error"))
+	f.awaitDescribed("the login is locked", true)
+	nodes.NoError(t, os.Remove(f.file+".hidden"))
+	f.awaitDescribed("the login is locked", false)
+}
+
+// awaitDescribed waits until DESCRIBE MIRROR m has a text, or lacks it.
+func (f *fixture) awaitDescribed(text string, shown bool) {
+	f.t.Helper()
+	nodes.Eventually(f.t, fmt.Sprint("the mirror shows ", text, ": ", shown), func() bool {
+		return strings.Contains(f.Run("DESCRIBE MIRROR m"), text) == shown
+	})
+}
+
 func refusesToCapture(_ *testing.T, f *fixture) {
 	f.refuses("CREATE MIRROR m FROM PLUGIN c", "needs the traits Captures and Describes")
 	f.refuses("CREATE TABLE t (id BIGINT PRIMARY KEY) FROM PLUGIN c", "the table needs DECODE")
+	f.refuses("CREATE TABLE t (id BIGINT) FROM PLUGIN c DECODE PARQUET", "PARQUET is a format of whole files")
 	f.createTable("t", "id BIGINT")
 	f.refuses("CREATE EMITTER e FROM t TO PLUGIN c CREATE IF MISSING", "create_if_missing")
 }

@@ -19,7 +19,7 @@ func TestGoTemplate(t *testing.T) {
 	nodes.Run(t, t.TempDir(), "connector", "init", dir, "--checkout", checkout).Must(t)
 
 	// The checkout's sums and the usual flags spare the build a network and a second copy of each dependency.
-	nodes.WriteFile(t, filepath.Join(dir, "go.sum"), nodes.ReadFile(t, filepath.Join(checkout, "go.sum")))
+	nodes.WriteFile(t, filepath.Join(dir, "go.sum"), nodes.ReadFile(t, filepath.Join(checkout, "plugins/go/go.sum")))
 	run := exec.Command("make", "--silent", "try", "verify", "GO_BUILD=go build")
 	run.Env = append(os.Environ(), "MAKEFLAGS=", "PATH="+filepath.Dir(nodes.Built().Daemon)+":"+os.Getenv("PATH"))
 	done := nodes.RunCommand(t, dir, run)

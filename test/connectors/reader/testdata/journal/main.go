@@ -2,7 +2,7 @@
 
 // Command journal is a connector that follows a file of changes. Its kind is the name of its file, and
 // only the kind "log" declares its replay deterministic and takes nested values. The kind "tables"
-// captures several tables.
+// captures several tables, and "columns" has the trait Parquet.
 package main
 
 import (
@@ -28,6 +28,9 @@ func main() {
 		Sink:   &descriptor.Sink{Options: options, AnyValues: true},
 		Traits: &descriptor.Traits{NestedValues: kind == "log"},
 	}}
+	if kind == "columns" {
+		sdk.Serve(withColumns(c))
+	}
 	if kind == "tables" {
 		c.Describe = describeTables
 		sdk.Serve(c.WithCapture(func() sdk.Reader { return &tableJournal{} }))

@@ -5,6 +5,7 @@ package main
 import (
 	"bytes"
 	"context"
+	"errors"
 	"os"
 	"slices"
 	"strconv"
@@ -17,9 +18,17 @@ import (
 type tableJournal struct{ journal }
 
 func describeTables(_ context.Context, r sdk.DescribeRequest) (catalog descriptor.Catalog, _ error) {
+	// The file with the suffix .hidden names a table to leave out, or is "error".
+	hidden, _ := os.ReadFile(r.Options["file"] + ".hidden")
+	if string(hidden) == "error" {
+		return catalog, errors.New("the login is locked")
+	}
 	text, err := os.ReadFile(r.Options["file"])
 	for line := range bytes.Lines(text) {
 		name, _, _ := bytes.Cut(line, []byte(" "))
+		if only := r.Options[descriptor.TableOption]; bytes.Equal(name, hidden) || only != "" && only != string(name) {
+			continue
+		}
 		if !slices.ContainsFunc(catalog.Tables, func(t descriptor.SourceTable) bool { return t.Name == string(name) }) {
 			catalog.Tables = append(catalog.Tables, descriptor.SourceTable{
 				Name: string(name), Source: string(name), Key: []string{"id"},
