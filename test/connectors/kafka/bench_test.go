@@ -7,7 +7,9 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -36,9 +38,18 @@ func (w *topicPair) writeEvents(rows int) {
 	nodes.NoError(w.t, w.client.Flush(w.t.Context()))
 }
 
+// processes returns the ids of a node that was started with o, and then those of its network connectors.
+func (w *topicPair) processes(o nodes.Options) []int {
+	drivers := nodes.Built().Drivers
+	if o.Command != nil {
+		drivers = filepath.Join(filepath.Dir(o.Command[0]), filepath.Base(drivers))
+	}
+	return append([]int{w.Node.PID()}, w.Node.ChildrenRunning(drivers)...)
+}
+
 // copyWithNervix returns the CPU seconds and peak memory of a node and of its connector, from their start.
-func (w *topicPair) copyWithNervix(rows int) (cpu, peak [2]float64) {
-	w.startNode(nodes.Options{})
+func (w *topicPair) copyWithNervix(o nodes.Options, rows int) (cpu, peak [2]float64) {
+	w.startNode(o)
 	defer w.Node.Stop()
 	w.CreateDomain("d")
 	w.do(`CREATE CLIENT k TYPE KAFKA CONFIG {$BROKER};
@@ -54,7 +65,7 @@ START;
 		return w.count(w.out) >= rows/2
 	})
 	w.awaitCommitted()
-	for i, pid := range []int{w.Node.PID(), w.Node.Drivers()[0]} {
+	for i, pid := range w.processes(o)[:2] {
 		cpu[i], peak[i] = nodes.CPUTime(w.t, pid).Seconds(), nodes.PeakMemory(w.t, pid)
 	}
 	return cpu, peak
@@ -112,7 +123,7 @@ func BenchmarkKafkaToKafka(b *testing.B) {
 			for b.Loop() {
 				var cpu, peak [2]float64
 				var loop float64
-				ours := strings.Join(run(func() { cpu, peak = w.copyWithNervix(rows) }), "\n")
+				ours := strings.Join(run(func() { cpu, peak = w.copyWithNervix(nodes.Options{}, rows) }), "\n")
 				results := map[string]float64{
 					"rows/cpu-s": float64(rows) / (cpu[0] + cpu[1]),
 					"node-cpu-s": cpu[0], "connector-cpu-s": cpu[1], "node-MiB": peak[0], "connector-MiB": peak[1],
@@ -134,4 +145,49 @@ func BenchmarkKafkaToKafka(b *testing.B) {
 			}
 		})
 	}
+}
+
+// BenchmarkBesidePrevious compares this release with the previous one: the CPU time of the pipeline of
+// BenchmarkKafkaToKafka, and the memory of 20 databases that each follow an idle topic.
+func BenchmarkBesidePrevious(b *testing.B) {
+	b.Run("copy", func(b *testing.B) {
+		const rows = 1_000_000
+		w := newTopicPair(b)
+		w.create(w.in, 4)
+		w.writeEvents(rows)
+		nodes.ComparePrevious(b, "cpu-s", func(o nodes.Options) float64 {
+			w.out, w.group = fmt.Sprint("out", topicPairs.Add(1)), fmt.Sprint("group", topicPairs.Add(1))
+			w.create(w.out, 1)
+			cpu, _ := w.copyWithNervix(o, rows)
+			nodes.Must(w.admin.DeleteTopic(b.Context(), w.out))
+			return cpu[0] + cpu[1]
+		})
+	})
+	b.Run("idle", func(b *testing.B) {
+		w := newTopicPair(b)
+		w.create(w.in, 1)
+		w.writeEvents(1)
+		nodes.ComparePrevious(b, "MiB", func(o nodes.Options) float64 {
+			w.startNode(o)
+			defer w.Node.Stop()
+			for n := range 20 {
+				w.group = fmt.Sprint("group", topicPairs.Add(1))
+				w.CreateDomain(fmt.Sprint("d", n))
+				w.do(`CREATE CLIENT k TYPE KAFKA CONFIG {$BROKER};
+CREATE SCHEMA event (id I64, user_name STRING, amount F64, keep BOOL, comment STRING);
+CREATE RELAY events SCHEMA event UNBRANCHED;
+CREATE INGESTOR feed FROM KAFKA k TOPIC $IN OFFSET BY $GROUP DECODE JSON FILTER WHERE input.id < 0 TO events;
+START;
+`)
+				w.awaitCommitted()
+			}
+			time.Sleep(10 * time.Second)
+			mib := 0.0
+			for _, pid := range w.processes(o) { // PSS counts the pages of a shared program once
+				_, rest, _ := strings.Cut(string(nodes.ReadFile(b, fmt.Sprintf("/proc/%d/smaps_rollup", pid))), "\nPss:")
+				mib += nodes.Must(strconv.ParseFloat(strings.Fields(rest)[0], 64)) / 1024
+			}
+			return mib
+		})
+	})
 }

@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"os"
 	"strconv"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -19,6 +20,7 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 
 	"github.com/nervix-go/nervix/test/kit/nodes"
+	"github.com/nervix-go/nervix/test/kit/usage"
 )
 
 // newOrders returns a capture whose slot holds rows inserts, in transactions of the given size.
@@ -45,14 +47,14 @@ CREATE CLIENT db TYPE POSTGRES CONFIG {%s};
 CREATE INGESTOR feed FROM POSTGRES db SLOT '%s' PUBLICATION '%[3]s' DECODE USING changes TO items;
 CREATE EMITTER save FROM items TO FILE 'out' ENCODE JSON;`, orderFields, addr(c.url), c.schema))
 	end := c.query("SELECT pg_current_wal_flush_lsn()")
-	before := nodes.CPUTime(c.t, c.node.PID())
+	before := usage.OfProcesses(c.node.PID()).CPU
 	c.session.Do("START;")
 	nodes.Within(c.t, 10*time.Minute, "the slot is read", func() bool {
 		time.Sleep(200 * time.Millisecond)
 		return c.query(c.slot("confirmed_flush_lsn >= '"+end+"'")) == "t"
 	})
 	pids := append(append(c.node.Drivers(), nodes.ConnectorsOf(c.node.PID())...), c.node.PID())
-	spent, mib = nodes.CPUTime(c.t, pids...)-before, peakMemory(c.t, pids)
+	spent, mib = usage.OfProcesses(c.node.PID()).CPU-before, peakMemory(c.t, pids)
 	if got := len(c.output()); got != rows {
 		c.t.Fatalf("%d rows", got)
 	}
@@ -118,4 +120,49 @@ func BenchmarkCapture(b *testing.B) {
 			b.ReportMetric(float64(mib), "peak-MiB")
 		})
 	}
+}
+
+// BenchmarkBesidePrevious compares the CPU time of this release with that of the previous one. A node reads
+// the same log into a file as in BenchmarkCapture, or takes a snapshot of its table into one with a key.
+func BenchmarkBesidePrevious(b *testing.B) {
+	const rows = 500_000
+	c := newOrders(b, rows, 100)
+	saved := c.schema + "_saved"
+	copySlot := func(from, to string) {
+		c.query("SELECT pg_copy_logical_replication_slot('" + from + "', '" + to + "')")
+	}
+	copySlot(c.schema, saved)
+	defer c.query("SELECT pg_drop_replication_slot('" + saved + "')")
+
+	b.Run("capture", func(b *testing.B) {
+		nodes.ComparePrevious(b, "cpu-s", func(o nodes.Options) float64 {
+			c.dropSlot()
+			copySlot(saved, c.schema)
+			c.options = o
+			spent, _ := c.copyOrders(rows)
+			c.node.Stop()
+			return spent.Seconds()
+		})
+	})
+	b.Run("snapshot", func(b *testing.B) {
+		c.query("ALTER TABLE t DROP CONSTRAINT IF EXISTS t_pkey, ADD PRIMARY KEY (n)")
+		nodes.ComparePrevious(b, "cpu-s", func(o nodes.Options) float64 {
+			c.dropSlot()
+			c.createSlot()
+			c.options = o
+			c.define(fmt.Sprintf(`CREATE DOMAIN d;
+USE d;
+CREATE CLIENT db TYPE POSTGRES CONFIG {%s};
+CREATE TABLE t (n BIGINT PRIMARY KEY, customer VARCHAR, product VARCHAR, quantity INTEGER, amount DOUBLE,
+  at TIMESTAMPTZ) FROM POSTGRES db SLOT '%s' PUBLICATION '%[2]s' SNAPSHOT TABLE 't';`, addr(c.url), c.schema))
+			defer c.node.Stop()
+			before := usage.OfProcesses(c.node.PID()).CPU
+			c.session.Do("START;")
+			nodes.Within(b, 10*time.Minute, "the snapshot is complete", func() bool {
+				time.Sleep(200 * time.Millisecond)
+				return strings.Contains(c.session.Do("DESCRIBE TABLE t;").Text, "snapshot: complete")
+			})
+			return (usage.OfProcesses(c.node.PID()).CPU - before).Seconds()
+		})
+	})
 }

@@ -24,6 +24,8 @@ type capture struct {
 	node    *nodes.Node
 	session *nodes.Session
 	root    string
+	// options are those of the next node, apart from its directories.
+	options nodes.Options
 
 	// parsed is the offset in the output that has been read. events counts the lines before it, and seen
 	// has their values of the column n.
@@ -76,7 +78,9 @@ CREATE EMITTER save FROM events TO FILE 'out' ENCODE USING raw;
 
 func (c *capture) define(program string, flags ...string) {
 	c.root = c.t.TempDir()
-	c.node = nodes.Start(c.t, nodes.Options{Data: c.t.TempDir(), Root: c.root, Flags: flags})
+	c.node = nodes.Start(c.t, nodes.Options{
+		Data: c.t.TempDir(), Root: c.root, Flags: append(flags, c.options.Flags...), Command: c.options.Command,
+	})
 	c.session = c.node.Dial()
 	c.session.Do(program)
 }
