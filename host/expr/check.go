@@ -22,6 +22,8 @@ type Options struct {
 	// Want is the type of the field that receives the value, if any. A literal converts to
 	// it if it fits. The caller still compares the types.
 	Want types.Type
+	// Narrow converts each WIDE_DATETIME in the result to a DATETIME.
+	Narrow bool
 	// KeepDates preserves the type of a field in an expression that only reads it, despite Ref.Midnight.
 	KeepDates bool
 	// Warn, if not nil, receives findings that do not make the expression invalid.
@@ -57,6 +59,9 @@ func Check(e ast.Expr, scope Scope, opts Options) (*Checked, fault.Diagnostics) 
 	adaptDates(&v, opts.Want)
 	if converted, ok := v.node.(*dateConversion); ok && opts.KeepDates {
 		restoreDates(&v, converted.original.typ)
+	}
+	if opts.Narrow {
+		adaptDates(&v, v.typ.Narrowed())
 	}
 	if v.null {
 		c.report(v.span, fault.ExprNull, "NULL has no type here", "")
@@ -248,7 +253,7 @@ func (c *checker) path(e *ast.Path) operand {
 	v := operand{typ: ref.Type, optional: ref.Optional, sensitive: ref.Sensitive}
 	v.node = &reference{ref: ref, konst: ref.Record == RecordBranch}
 	if ref.Midnight {
-		adaptDates(&v, ref.Type.Replace(types.Date, types.Datetime))
+		adaptDates(&v, ref.Type.WithDatetimes())
 	}
 	return v
 }

@@ -16,21 +16,30 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/types"
 )
 
-// Outside SQL, a DATE appears as the DATETIME of its midnight. This file converts between the two, also
-// inside nested values.
+// Outside SQL, a DATE appears as the DATETIME of its midnight, and a WIDE_DATETIME as a DATETIME too. This
+// file converts between the three, also inside nested values.
 
-// DateOutOfRange is the reason why ConvertDates cannot make a DATETIME.
-const DateOutOfRange = "a DATE outside the years 1678 to 2261 cannot be a DATETIME"
-
-var (
-	distantDate = &builtin.Defect{Overflow: true, Text: DateOutOfRange + "; use CAST(.. AS DATE) or ENCODE .. WITH DATES"}
-	notMidnight = &builtin.Defect{Text: "the time is not midnight UTC; CAST(.. AS DATE) drops the time of day"}
+const (
+	dateOutOfRange      = "a DATE outside the years 1678 to 2261 cannot be a DATETIME"
+	timestampOutOfRange = "a timestamp outside the years 1678 to 2261 cannot be a DATETIME"
 )
 
-// SameButForDates reports whether two types are equal if each DATE counts as a DATETIME.
-func SameButForDates(a, b types.Type) bool {
-	return a.Replace(types.Date, types.Datetime).Equal(b.Replace(types.Date, types.Datetime))
+// OutOfRange returns the reason why ConvertDates cannot make a DATETIME of a value of type t.
+func OutOfRange(t types.Type) string {
+	if t.Has(types.WideDatetime) {
+		return timestampOutOfRange
+	}
+	return dateOutOfRange
 }
+
+var (
+	distantDate      = &builtin.Defect{Overflow: true, Text: dateOutOfRange + "; use CAST(.. AS DATE) or ENCODE .. WITH DATES"}
+	distantTimestamp = &builtin.Defect{Overflow: true, Text: timestampOutOfRange + "; cast it to text in a view"}
+	notMidnight      = &builtin.Defect{Text: "the time is not midnight UTC; CAST(.. AS DATE) drops the time of day"}
+)
+
+// SameButForDates reports whether two types are equal if each DATE and WIDE_DATETIME counts as a DATETIME.
+func SameButForDates(a, b types.Type) bool { return a.WithDatetimes().Equal(b.WithDatetimes()) }
 
 // dateConversion is the node of an implicit conversion.
 type dateConversion struct {
@@ -54,6 +63,8 @@ func adaptDates(x *operand, to types.Type) {
 	defect := distantDate
 	if to.Has(types.Date) {
 		defect = notMidnight
+	} else if x.typ.Has(types.WideDatetime) {
+		defect = distantTimestamp
 	}
 	work := func(f *frame) {
 		converted, failed := ConvertDates(f.args[0].data(), to.Arrow(), f.run.env.alloc())
@@ -73,7 +84,7 @@ func adaptDates(x *operand, to types.Type) {
 }
 
 // ConvertDates returns a column with a type that is SameButForDates, which the caller releases. failed
-// lists the rows, in order, that have a value without an exact equivalent.
+// lists the rows, in order, that have a value without an equivalent. A WIDE_DATETIME drops nanoseconds.
 func ConvertDates(column arrow.ArrayData, to arrow.DataType, alloc memory.Allocator) (_ arrow.Array, failed []int) {
 	data, failed := convertDates(column, to, alloc)
 	defer data.Release()
@@ -97,7 +108,7 @@ func convertDates(d arrow.ArrayData, to arrow.DataType, alloc memory.Allocator) 
 		buffers[1] = memory.NewResizableBuffer(alloc)
 		defer buffers[1].Release()
 		buffers[1].Resize((d.Offset() + d.Len()) * to.(arrow.FixedWidthDataType).Bytes())
-		failed = convertDateValues(buffers[1].Bytes(), d)
+		failed = convertDateValues(buffers[1].Bytes(), to, d)
 	}
 	failed = slices.DeleteFunc(slices.Compact(failed), func(row int) bool {
 		return d.NullN() != 0 && buffers[0] != nil && !bitutil.BitIsSet(buffers[0].Bytes(), d.Offset()+row)
@@ -119,24 +130,37 @@ func appendOwners(rows []int, d arrow.ArrayData, parts []int) []int {
 	return rows
 }
 
-// convertDateValues writes the values of a DATE or DATETIME column as the other type, at the same offset.
-func convertDateValues(dst []byte, d arrow.ArrayData) (failed []int) {
-	if d.DataType().ID() == arrow.DATE32 {
-		for row, day := range arrow.GetValues[int32](d, 1) {
-			ns, ok := temporal.Date(day).Midnight()
-			arrow.GetData[int64](dst)[d.Offset()+row] = ns
-			if !ok {
-				failed = append(failed, row)
-			}
+// convertDateValues writes the values of a column as another of the three types, at the same offset.
+func convertDateValues(dst []byte, to arrow.DataType, d arrow.ArrayData) (failed []int) {
+	split, toDate, toWide := dateSplitter(d), to.ID() == arrow.DATE32, types.IsWide(to)
+	for row := range d.Len() {
+		day, nanos := split(row)
+		at, ok := d.Offset()+row, false
+		switch {
+		case toDate:
+			arrow.GetData[int32](dst)[at] = int32(day)
+			ok = nanos == 0 && day >= temporal.MinDate && day <= temporal.MaxDate
+		case toWide:
+			arrow.GetData[temporal.Timestamp](dst)[at], ok = temporal.JoinTimestamp(int64(day), nanos)
+		default:
+			arrow.GetData[int64](dst)[at], ok = temporal.Join(int64(day), nanos)
 		}
-		return failed
-	}
-	for row, ns := range arrow.GetValues[int64](d, 1) {
-		day, nanos := temporal.Split(ns)
-		arrow.GetData[int32](dst)[d.Offset()+row] = int32(day)
-		if nanos != 0 {
+		if !ok {
 			failed = append(failed, row)
 		}
 	}
 	return failed
+}
+
+// dateSplitter returns a function that gives the date of a row and the nanoseconds since its midnight.
+func dateSplitter(d arrow.ArrayData) func(row int) (temporal.Date, int64) {
+	if d.DataType().ID() == arrow.DATE32 {
+		days := arrow.GetValues[int32](d, 1)
+		return func(row int) (temporal.Date, int64) { return temporal.Date(days[row]), 0 }
+	}
+	times := arrow.GetValues[int64](d, 1)
+	if types.IsWide(d.DataType()) {
+		return func(row int) (temporal.Date, int64) { return temporal.Timestamp(times[row]).Split() }
+	}
+	return func(row int) (temporal.Date, int64) { return temporal.Split(times[row]) }
 }

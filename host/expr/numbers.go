@@ -33,7 +33,7 @@ var numbers = [256]number{
 	types.U8: integerOf[uint8](), types.U16: integerOf[uint16](), types.U32: integerOf[uint32](), types.U64: integerOf[uint64](),
 	types.I8: integerOf[int8](), types.I16: integerOf[int16](), types.I32: integerOf[int32](), types.I64: integerOf[int64](),
 	types.F32: floatOf[float32](32), types.F64: floatOf[float64](64), types.Datetime: integerOf[int64](),
-	types.Date: integerOf[int32](), types.Time: integerOf[int64](),
+	types.Date: integerOf[int32](), types.Time: integerOf[int64](), types.WideDatetime: integerOf[int64](),
 	types.Interval: {member: newIntervalMember, compare: compareIntervals, wins: winIntervals, comparer: intervalComparer},
 	// The other operations of decimals depend on their scale; see check_decimal.go.
 	types.Decimal: {member: newDecimalMember, compare: compareDecimals, wins: winDecimals, comparer: decimalComparer},

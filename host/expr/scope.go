@@ -59,7 +59,7 @@ type Ref struct {
 	Type      types.Type
 	Optional  bool
 	Sensitive bool
-	// Midnight makes expressions read each DATE in the field as a DATETIME.
+	// Midnight makes expressions read each DATE and WIDE_DATETIME in the field as a DATETIME.
 	Midnight bool
 }
 

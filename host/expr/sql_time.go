@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"errors"
 	"math"
+	"slices"
 	"strconv"
 	"time"
 
@@ -21,12 +22,18 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/types"
 )
 
-// In these signatures, a MOMENT is a DATE, DATETIME or TIME.
+// In these signatures, a MOMENT is a DATE, DATETIME, WIDE_DATETIME or TIME.
 func init() {
+	registerSQL([]sqlKernel{
+		{"sql_saturate(t MOMENT) DATETIME", timeFunc(saturateTime).kernel},
+		{"sql_timestamp_text(t MOMENT, suffix STRING) STRING", timeFunc(timestampText).kernel},
+	})
 	for _, k := range []struct {
 		signature string
 		fn        timeFunc
 	}{
+		{"sql_add_interval(t WIDE_DATETIME, v INTERVAL) WIDE_DATETIME", addIntervalToTime},
+		{"sql_add_interval(t WIDE_DATETIME, v TIME) WIDE_DATETIME", addIntervalToTime},
 		{"sql_add_interval(t TIME, v INTERVAL) TIME", addIntervalToTime},
 		{"sql_add_interval(t MOMENT, v INTERVAL) DATETIME", addIntervalToTime},
 		{"sql_add_interval(t DATE, v TIME) DATETIME", addIntervalToTime},
@@ -58,9 +65,6 @@ func init() {
 		{"sql_normalized_interval(v INTERVAL) INTERVAL", func(r *timeRow) error {
 			return r.setInterval(sqltime.Normalize(r.interval(0)))
 		}},
-		{"sql_saturate(t MOMENT) DATETIME", func(r *timeRow) error {
-			return r.setTime(time.Unix(0, sqltime.Saturate(r.time(0))), nil)
-		}},
 
 		{"sql_date_part(part STRING, t MOMENT) F64", timePart},
 		{"sql_date_part(part STRING, t INTERVAL) F64", timePart},
@@ -68,9 +72,8 @@ func init() {
 		{"sql_extract(part STRING, t INTERVAL) I64", timePart},
 		{"sql_epoch(unit STRING, t MOMENT) I64", withTimeUnit(unitsSinceEpoch)},
 		{"sql_epoch(unit STRING, t INTERVAL) I64", withTimeUnit(unitsSinceEpoch)},
-		{"sql_date_trunc(unit STRING, t MOMENT) DATETIME", withTimeUnit(func(r *timeRow, unit sqltime.Part) error {
-			return r.setTime(sqltime.Trunc(unit, r.time(1)), nil)
-		})},
+		{"sql_date_trunc(unit STRING, t WIDE_DATETIME) WIDE_DATETIME", withTimeUnit(truncateTime)},
+		{"sql_date_trunc(unit STRING, t MOMENT) DATETIME", withTimeUnit(truncateTime)},
 		{"sql_date_trunc(unit STRING, t INTERVAL) INTERVAL", withTimeUnit(func(r *timeRow, unit sqltime.Part) error {
 			return r.setInterval(sqltime.TruncInterval(unit, r.interval(1)), nil)
 		})},
@@ -91,14 +94,10 @@ func init() {
 			return cmp.Or(unknown, r.setTime(sqltime.ZonedBucket(r.interval(1), r.time(0), zone)))
 		}},
 		{"sql_window_bound(t MOMENT, step I64, shift I64, zone STRING) DATETIME", windowBound},
-		{"sql_to_local(t MOMENT, zone STRING) DATETIME", func(r *timeRow) error {
-			zone, err := r.zone(1)
-			return r.setTime(zone.Wall(r.time(0)), err)
-		}},
-		{"sql_from_local(t MOMENT, zone STRING) DATETIME", func(r *timeRow) error {
-			zone, err := r.zone(1)
-			return r.setTime(zone.Instant(r.time(0)), err)
-		}},
+		{"sql_to_local(t WIDE_DATETIME, zone STRING) WIDE_DATETIME", wallTime},
+		{"sql_to_local(t MOMENT, zone STRING) DATETIME", wallTime},
+		{"sql_from_local(t WIDE_DATETIME, zone STRING) WIDE_DATETIME", instantOfWallTime},
+		{"sql_from_local(t MOMENT, zone STRING) DATETIME", instantOfWallTime},
 
 		{"sql_make_date(year I64, month I64, day I64) DATE", func(r *timeRow) error {
 			return r.setTime(sqltime.MakeDate(r.integer(0), r.integer(1), r.integer(2)))
@@ -113,11 +112,11 @@ func init() {
 			}
 			return r.setTime(time.UnixMicro(int64(micros)), nil)
 		}},
+		{"sql_wide_from_micros(n I64) WIDE_DATETIME", func(r *timeRow) error {
+			return r.setTime(time.UnixMicro(r.integer(0)), nil)
+		}},
 		{"sql_uuid_extract_timestamp(id STRING) DATETIME", uuidTimestamp},
 
-		{"sql_timestamp_text(t MOMENT, suffix STRING) STRING", func(r *timeRow) error {
-			return r.setText(append(sqltime.AppendTimestamp(r.buffer(), r.time(0)), r.text(1)...), nil)
-		}},
 		{"sql_strftime(t MOMENT, format STRING, zone STRING) STRING", withTimeFormat(func(r *timeRow) error {
 			return r.setText(sqltime.Strftime(r.buffer(), r.time(0), r.text(1), r.text(2)))
 		})},
@@ -133,7 +132,7 @@ func init() {
 		{"sql_try_timestamptz(s STRING) DATETIME OPTIONAL", timestampParser(sqltime.ParseInstant, false).orNull},
 		{"sql_try_interval(s STRING) INTERVAL OPTIONAL", tryInterval},
 	} {
-		registerSQL([]sqlKernel{{k.signature, k.fn.kernel}})
+		registerSQL([]sqlKernel{{k.signature, k.fn.finiteKernel}})
 	}
 	registerSQL([]sqlKernel{
 		{"sql_time_range(start DATETIME, stop DATETIME, step INTERVAL, inclusive BOOL) VEC<DATETIME>", newTimeRange},
@@ -142,6 +141,30 @@ func init() {
 
 func addIntervalToTime(r *timeRow) error {
 	return r.setTime(sqltime.Add(r.time(0), r.interval(1)), nil)
+}
+
+func saturateTime(r *timeRow) error { return r.setTime(time.Unix(0, sqltime.Saturate(r.time(0))), nil) }
+
+func truncateTime(r *timeRow, unit sqltime.Part) error {
+	return r.setTime(sqltime.Trunc(unit, r.time(1)), nil)
+}
+
+func wallTime(r *timeRow) error {
+	zone, err := r.zone(1)
+	return r.setTime(zone.Wall(r.time(0)), err)
+}
+
+func instantOfWallTime(r *timeRow) error {
+	zone, err := r.zone(1)
+	return r.setTime(zone.Instant(r.time(0)), err)
+}
+
+// timestampText appends the second argument to the text of a finite time.
+func timestampText(r *timeRow) error {
+	if r.is(0, types.WideDatetime) && !r.timestamp(0).Finite() {
+		return r.setText(r.timestamp(0).Append(r.buffer()), nil)
+	}
+	return r.setText(append(sqltime.AppendTimestamp(r.buffer(), r.time(0)), r.text(1)...), nil)
 }
 
 // withTimeUnit passes the first argument as a unit that suits the type of the second.
@@ -169,6 +192,9 @@ func withTimeFormat(fn timeFunc) timeFunc {
 	}
 }
 
+// partsWithoutZero are the parts that PostgreSQL counts as -1 before the year 1.
+var partsWithoutZero = []sqltime.Part{sqltime.Year, sqltime.ISOYear, sqltime.Century, sqltime.Millennium}
+
 func timePart(r *timeRow) error {
 	var value float64
 	switch part := sqltime.FindPart(r.text(0)); {
@@ -178,6 +204,9 @@ func timePart(r *timeRow) error {
 		return sqltime.ErrPart
 	default:
 		value = part.Of(r.time(1))
+		if value <= 0 && r.is(1, types.WideDatetime) && slices.Contains(partsWithoutZero, part) {
+			value--
+		}
 	}
 	if r.out.kind == types.I64 {
 		return r.setInteger(int64(value), nil)

@@ -4,6 +4,7 @@ package expr
 
 import (
 	"encoding/binary"
+	"errors"
 
 	"github.com/apache/arrow-go/v18/arrow"
 
@@ -14,7 +15,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/types"
 )
 
-// This file has the comparisons and the casts of DATE, TIME and INTERVAL. The first two compare as integers.
+// This file has the comparisons and the casts of the Temporal types. All but INTERVAL compare as integers.
 
 func intervals(fixed []byte) []arrow.MonthDayNanoInterval {
 	return arrow.GetData[arrow.MonthDayNanoInterval](fixed)
@@ -71,7 +72,7 @@ func newIntervalMember(a node, set []column, not bool) node {
 	}}
 }
 
-// temporalCasts has the conversions from and to DATE, TIME and INTERVAL.
+// temporalCasts has the conversions from and to the Temporal types.
 var temporalCasts = map[[2]types.Scalar]timeFunc{
 	{types.Date, types.Datetime}:   copyTime,
 	{types.Datetime, types.Date}:   copyTime,
@@ -84,11 +85,27 @@ var temporalCasts = map[[2]types.Scalar]timeFunc{
 		return r.setText(temporal.Time(r.integer(0)).Append(r.buffer()), nil)
 	},
 	{types.Interval, types.String}: func(r *timeRow) error { return r.setText(r.interval(0).Append(r.buffer()), nil) },
+
+	{types.Date, types.WideDatetime}:     copyTime,
+	{types.Datetime, types.WideDatetime}: copyTime,
+	{types.WideDatetime, types.Date}:     timeFunc(copyTime).onFinite,
+	{types.WideDatetime, types.Datetime}: timeFunc(copyTime).onFinite,
+	{types.WideDatetime, types.Time}:     timeFunc(copyTime).onFinite,
+	{types.WideDatetime, types.String}:   func(r *timeRow) error { return r.setText(r.timestamp(0).Append(r.buffer()), nil) },
+	{types.String, types.WideDatetime}:   parseWideDatetime,
+}
+
+func parseWideDatetime(r *timeRow) error {
+	t, err := sqltime.ParseTimestamp(r.text(0), sqltime.ParseInstant)
+	if errors.Is(err, sqltime.ErrRange) {
+		return errWideRange
+	}
+	return r.setInteger(int64(t), err)
 }
 
 func copyTime(r *timeRow) error { return r.setTime(r.time(0), nil) }
 
-// castTemporal checks a cast between scalars, of which one is a DATE, TIME or INTERVAL.
+// castTemporal checks a cast between scalars, of which one is Temporal.
 func (c *checker) castTemporal(x operand, to types.Type, span fault.Span, try bool) operand {
 	restoreDates(&x, to)
 	v := c.derived(to, x.node, x)

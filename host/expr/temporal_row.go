@@ -5,6 +5,7 @@ package expr
 import (
 	"bytes"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/nervix-go/nervix/host/expr/builtin"
@@ -24,6 +25,8 @@ var (
 	errNull           = errors.New("no value")
 	errDateRange      = errors.New("the result is outside the years 1 to 9999")
 	errTimestampRange = errors.New("a timestamp must be within the years 1678 to 2261")
+	errWideRange      = errors.New("a timestamp must be within the years 1 to 9999")
+	errInfinite       = errors.New("this is not supported for an infinite timestamp; exclude those with isfinite")
 )
 
 // orNull is fn with null in place of each failure.
@@ -32,6 +35,32 @@ func (fn timeFunc) orNull(r *timeRow) error {
 		return errNull
 	}
 	return nil
+}
+
+// onFinite is fn for finite arguments. If the first WIDE_DATETIME is infinite, so is a result of that
+// type. Any other use of an infinity fails.
+func (fn timeFunc) onFinite(r *timeRow) error {
+	passesOn := r.out.kind == types.WideDatetime
+	for i := range r.args {
+		switch {
+		case !r.is(i, types.WideDatetime):
+		case r.timestamp(i).Finite():
+			passesOn = false
+		case passesOn:
+			return r.setInteger(r.integer(i), nil)
+		default:
+			return errInfinite
+		}
+	}
+	return fn(r)
+}
+
+// finiteKernel is kernel for a function that does not handle infinities itself.
+func (fn timeFunc) finiteKernel(s site) node {
+	if slices.ContainsFunc(s.types, types.Of(types.WideDatetime).Equal) {
+		return timeFunc(fn.onFinite).kernel(s)
+	}
+	return fn.kernel(s)
 }
 
 // tryInterval returns null for a malformed interval, but fails for a valid one that is out of range.
@@ -53,9 +82,9 @@ type timestampCall struct{ call }
 func (fn timeFunc) kernel(s site) node {
 	for i, arg := range s.args {
 		if inner, ok := arg.(*timestampCall); ok {
-			wide := inner.call
-			wide.result = types.Of(types.Interval)
-			s.args[i] = &wide
+			asInterval := inner.call
+			asInterval.result = types.Of(types.Interval)
+			s.args[i] = &asInterval
 		}
 	}
 	if s.result.Scalar == types.Datetime {
@@ -96,7 +125,8 @@ func (r *timeRow) fail(err error) {
 		r.reject(r.index, builtin.Null)
 	} else if err != nil {
 		_, unparsable := errors.AsType[sqltime.SyntaxError](err)
-		overflow := errors.Is(err, sqltime.ErrRange) || errors.Is(err, errDateRange) || errors.Is(err, errTimestampRange)
+		overflow := errors.Is(err, sqltime.ErrRange) || errors.Is(err, errDateRange) ||
+			errors.Is(err, errTimestampRange) || errors.Is(err, errWideRange)
 		r.reject(r.index, &builtin.Defect{Overflow: overflow, Unparsable: unparsable, Text: err.Error()})
 	}
 }
@@ -110,6 +140,8 @@ func (r *timeRow) float(i int) float64      { return fixedArgument[float64](r, i
 func (r *timeRow) date(i int) temporal.Date { return temporal.Date(fixedArgument[int32](r, i)) }
 func (r *timeRow) text(i int) []byte        { return r.args[i].span(r.args[i].at(r.index)) }
 
+func (r *timeRow) timestamp(i int) temporal.Timestamp { return temporal.Timestamp(r.integer(i)) }
+
 // is reports whether argument i is declared with a type.
 func (r *timeRow) is(i int, s types.Scalar) bool { return r.call.types[i].Scalar == s }
 
@@ -121,14 +153,16 @@ func (r *timeRow) interval(i int) temporal.Interval {
 	return temporal.Interval(intervals(r.args[i].fixed)[r.args[i].at(r.index)])
 }
 
-// time returns a DATE, DATETIME or TIME.
+// time returns a DATE, DATETIME, WIDE_DATETIME or TIME.
 func (r *timeRow) time(i int) time.Time {
 	switch r.args[i].kind {
 	case types.Date:
 		return r.date(i).Time()
 	case types.Datetime:
 		return time.Unix(0, r.integer(i)).UTC()
-	default: // a TIME or a wide timestamp
+	case types.WideDatetime:
+		return r.timestamp(i).Time()
+	default: // a TIME, or a DATETIME that is passed as an interval
 		return sqltime.Add(time.Unix(0, 0), r.interval(i))
 	}
 }
@@ -170,6 +204,12 @@ func (r *timeRow) setTime(t time.Time, err error) error {
 			return errTimestampRange
 		}
 		return r.setInteger(ns, nil)
+	case kind == types.WideDatetime:
+		wide, ok := sqltime.ToTimestamp(t)
+		if !ok {
+			return errWideRange
+		}
+		return r.setInteger(int64(wide), nil)
 	case !inRange:
 		return errDateRange
 	case kind == types.Interval:

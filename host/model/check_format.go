@@ -72,22 +72,27 @@ func (n *node) assignsDate(schema *types.Schema) bool {
 	return false
 }
 
-// externalSchema returns a schema as named codecs and clients see it, with a DATETIME for each DATE. Routes
+// externalSchema returns a schema as named codecs and clients see it; see types.Type.WithDatetimes. Routes
 // convert between the two. It returns nil if the schema is invalid.
 func (b *builder) externalSchema(name ident.Name) *types.Schema {
 	schema := b.g.Schema(name)
 	if schema == nil {
 		return nil
 	}
-	return schema.Replace(types.Date, types.Datetime)
+	return schema.WithDatetimes()
 }
 
 // inlineCodec binds a format directly to a schema. It reports errors at the clause and then returns nil.
 func (b *builder) inlineCodec(r *report, c ast.Coding) *Codec {
-	if c.Format == ast.InlineParquet && !c.Dates { // text formats write the midnight of any DATE themselves
-		return b.bindInline(r, c, b.externalSchema(c.Schema.Name))
+	schema := b.g.Schema(c.Schema.Name)
+	switch {
+	case schema == nil, c.Format != ast.InlineParquet: // text formats write the times of any year themselves
+	case c.Dates:
+		schema = schema.Narrowed()
+	default:
+		schema = schema.WithDatetimes()
 	}
-	return b.bindInline(r, c, b.g.Schema(c.Schema.Name))
+	return b.bindInline(r, c, schema)
 }
 
 // bindInline is inlineCodec for a given form of the clause's schema, which is nil if that is invalid.

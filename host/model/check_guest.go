@@ -45,7 +45,7 @@ func (n *node) guestSupports(plan *WASM) bool {
 		}
 	}
 	for _, schema := range schemas {
-		for _, f := range schema.Replace(types.Date, types.Datetime).Fields() {
+		for _, f := range schema.WithDatetimes().Fields() {
 			checkGuestType(n.r, "field "+string(f.Name)+" of SCHEMA "+string(schema.Name()), f.Type, n.r.name())
 		}
 	}

@@ -134,7 +134,7 @@ func (n *node) partitionedText(def *ast.CreateEmitter) *Codec {
 }
 
 func namesDirectory(s types.Scalar) bool {
-	return s == types.String || s == types.Bool || s == types.Datetime || s == types.Date || s.Integer()
+	return s == types.String || s == types.Bool || s.Timestamp() || s == types.Date || s.Integer()
 }
 
 // omitPartitionFields keeps the partition fields out of the files, as readers of such directories

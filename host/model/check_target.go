@@ -177,7 +177,7 @@ var sqlScalarNames = map[types.Scalar]string{
 	types.Bool: "BOOLEAN", types.String: "VARCHAR", types.Bytes: "BLOB", types.Datetime: "TIMESTAMP",
 	types.I8: "TINYINT", types.I16: "SMALLINT", types.I32: "INTEGER", types.I64: "BIGINT",
 	types.U8: "UTINYINT", types.U16: "USMALLINT", types.U32: "UINTEGER", types.U64: "UBIGINT",
-	types.F32: "REAL", types.F64: "DOUBLE",
+	types.F32: "REAL", types.F64: "DOUBLE", types.WideDatetime: "TIMESTAMP",
 }
 
 // sqlTypeName spells a type as in descriptor.SourceColumn.

@@ -185,7 +185,7 @@ func (n *node) sinkHeaders(def *ast.CreateEmitter, plan *Emitter, terms *descrip
 func (n *node) computed(c *Computed, e ast.Expr, want string, plan *Emitter) types.Field {
 	base, optional := descriptor.Column{Type: want}.Base()
 	scalar, isScalar := types.ParseScalar(base)
-	options := expr.Options{Warn: n.r.warn, KeepDates: want == "" && n.sinkTakesDates()}
+	options := expr.Options{Warn: n.r.warn, Narrow: true, KeepDates: want == "" && n.sinkTakesDates()}
 	if isScalar {
 		options.Want = types.Of(scalar)
 	}

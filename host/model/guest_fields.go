@@ -43,7 +43,7 @@ func newGuestField(name, knownAs ident.Name) guestField {
 
 func (f guestField) knownName() ident.Name { return cmp.Or(f.KnownAs, f.Name) }
 
-// GuestSchema is a schema as a guest knows it, which includes a DATETIME for each DATE.
+// GuestSchema is a schema as a guest knows it, which includes a DATETIME for each DATE and WIDE_DATETIME.
 type GuestSchema struct {
 	*types.Schema
 	// Actual is the schema of the rows outside the guest.
@@ -57,7 +57,7 @@ type GuestSchema struct {
 // guestSchema returns the given fields of actual under the names that the guest knows. It returns all of
 // actual if fields is empty or was recorded for another schema.
 func guestSchema(actual *types.Schema, fields []guestField) GuestSchema {
-	s := GuestSchema{Schema: actual.Replace(types.Date, types.Datetime), Actual: actual}
+	s := GuestSchema{Schema: actual.WithDatetimes(), Actual: actual}
 	var known []types.Field
 	var columns []int
 	differs := false

@@ -22,7 +22,7 @@ import (
 // Retention is the plan of a RETENTION clause. The result table that has it deletes its own rows; see
 // package versioned.
 type Retention struct {
-	// Field is an index into the stored fields. It is a DATE or a DATETIME, and one of ResultTable.Indexes
+	// Field is an index into the stored fields. It is a date or a timestamp, and one of ResultTable.Indexes
 	// has it as its only field.
 	Field  int
 	Period temporal.Interval
@@ -92,7 +92,7 @@ func ShortensRetention(old, next *ast.Retention) bool {
 }
 
 func isDateOrTime(t types.Type) bool {
-	return t.Equal(types.Of(types.Datetime)) || t.Equal(types.Of(types.Date))
+	return t.Scalar.Timestamp() || t.Scalar == types.Date
 }
 
 // planRetention sets plan.Retention, and adds its index. It must follow planIndexes.

@@ -23,6 +23,7 @@ func (c *candidate) tableParts(ref ident.Ref, old, table *ast.CreateTable) *gene
 	}
 	env, lookups := c.sqlCompiler().Environment(c.now)
 	env.Dialect.ExactProducts = old != nil && generations.KeepsExactProducts(old, table)
+	env.NarrowColumns = c.narrowColumns(old, table)
 	if old != nil && compiled.Layout == nil && !generations.ChangesValues(old, table) && !c.sqlDomain().ChangesFunction(stored) {
 		env.Retained, _ = c.base.Find(c.ref(ident.KindSchema, ref.Name)).(*ast.CreateSchema)
 	}

@@ -25,7 +25,7 @@ func ResultOptions(s *Program) resultset.Options {
 	for i, f := range s.Schema.Fields {
 		index[f.Name.Name] = i
 		o.Columns = append(o.Columns, resultset.Column{
-			Name: cmp.Or(f.ExternalName, string(f.Name.Name)), Hidden: o.Snapshot, Type: f.Type,
+			Name: cmp.Or(f.ExternalName, string(f.Name.Name)), Hidden: o.Snapshot, Type: f.Type.Narrowed(),
 		})
 	}
 	for _, c := range s.Plan.Columns { // all but _op and _copy

@@ -31,7 +31,7 @@ func CheckValues(source string, columns []Column, op int, tuple []Field, warn fu
 		}
 		rounded := c.Scale != nil && exceedsScale(text, *c.Scale)
 		switch {
-		case c.Required && c.Form == descriptor.FormTime && !c.List && text[0] != '"' && !isSupportedTime(text, c.AllYears):
+		case c.Required && c.Form == descriptor.FormTime && !c.List && text[0] != '"' && !c.holdsTime(text):
 			problem = "a time outside the years 1678 to 2261"
 			if c.AllYears {
 				problem = "a date outside the years 1 to 9999"
@@ -66,10 +66,13 @@ func (c *Column) warnOnce(warn func(*Notice), source, reason string) {
 	}
 }
 
-// isSupportedTime reports whether a date or timestamp in ISO style fits a DATETIME.
-func isSupportedTime(text []byte, allYears bool) bool {
+// holdsTime reports whether a date or timestamp in ISO style fits the column.
+func (c *Column) holdsTime(text []byte) bool {
+	if bytes.HasSuffix(text, []byte("infinity")) {
+		return c.Infinities
+	}
 	year, _, _ := bytes.Cut(text, []byte("-"))
-	return len(year) == 4 && (allYears || string(year) >= "1678" && string(year) <= "2261") && text[len(text)-1] != 'C'
+	return len(year) == 4 && (c.AllYears || string(year) >= "1678" && string(year) <= "2261") && text[len(text)-1] != 'C'
 }
 
 // hasTimeOfDay reports whether a date or timestamp in ISO style and UTC is later than midnight.

@@ -57,7 +57,7 @@ func readInteger(kind types.Scalar, value []byte) decimal.Value {
 	switch kind {
 	case types.Decimal:
 		return decimal.Load(value)
-	case types.I64, types.Datetime, types.Time:
+	case types.I64, types.Datetime, types.WideDatetime, types.Time:
 		return decimal.FromInt64(int64(binary.LittleEndian.Uint64(value)))
 	default: // the narrow and the unsigned types
 		var word [8]byte

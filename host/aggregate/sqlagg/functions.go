@@ -168,4 +168,8 @@ var (
 )
 
 func isNumber(s types.Scalar) bool { return s.Numeric() || s == types.Decimal }
-func isTime(s types.Scalar) bool   { return s == types.Datetime || s.Temporal() }
+
+// isTime leaves out WIDE_DATETIME, whose infinities cannot be averaged.
+func isTime(s types.Scalar) bool {
+	return s == types.Datetime || s.Temporal() && s != types.WideDatetime
+}

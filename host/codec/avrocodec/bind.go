@@ -165,7 +165,7 @@ func bindValue(p binding.Pair) (v value, problem string) {
 	natural := v.wire
 	v.wire, v.derived = wireKinds[p.Wire.Type], false
 	switch s := p.Field.Type.Scalar; {
-	case p.Field.Type.Has(types.Date, types.Time, types.Interval):
+	case p.Field.Type.Has(types.Date, types.Time, types.Interval, types.WideDatetime):
 		return v, "is " + p.Field.Type.String() + ", which this codec cannot carry; declare a STRING, and convert it with CAST"
 	case s == types.Datetime:
 		return v, v.bindTime(p)

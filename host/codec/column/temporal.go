@@ -15,7 +15,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/types"
 )
 
-// ParseTemporal appends a DATE, TIME or INTERVAL. If the text is none, problem continues the sentence
+// ParseTemporal appends a value of a Temporal type. If the text is none, problem continues the sentence
 // "field x ...", and the caller must Truncate the row.
 func (b *Builder) ParseTemporal(text []byte) (problem string) {
 	switch b.scalar {
@@ -31,6 +31,12 @@ func (b *Builder) ParseTemporal(text []byte) (problem string) {
 		if err != nil {
 			return "is not a time of day such as 09:30:00"
 		}
+	case types.WideDatetime:
+		t, err := sqltime.ParseTimestamp(text, parseWithFullYear)
+		b.AppendInt(int64(t))
+		if err != nil {
+			return "is not a time such as 2026-03-01 09:30:00 in the years 1 to 9999"
+		}
 	default: // an INTERVAL
 		v, err := sqltime.ParseInterval(text, true)
 		var value [temporal.IntervalSize]byte
@@ -41,6 +47,17 @@ func (b *Builder) ParseTemporal(text []byte) (problem string) {
 		}
 	}
 	return ""
+}
+
+// parseWithFullYear is sqltime.ParseInstant for a text that starts with four digits; see ParseDate.
+func parseWithFullYear(text []byte) (time.Time, error) {
+	if ns, ok := scan.LenientDatetime(text); ok {
+		return time.Unix(0, ns), nil
+	}
+	if _, ok := scan.Digits(text[:min(len(text), len("2006"))]); !ok {
+		return time.Time{}, sqltime.ErrRange
+	}
+	return sqltime.ParseInstant(text)
 }
 
 // NotADate follows the name of a field whose value ParseDate rejects.
@@ -63,7 +80,7 @@ func ParseDate(text []byte) (day temporal.Date, ok bool) {
 	return day, ok && err == nil
 }
 
-// AppendQuotedTemporal appends a value of a DATE, TIME or INTERVAL column in double quotes. A DATE is
+// AppendQuotedTemporal appends a value of a Temporal type in double quotes. A DATE is
 // written as its midnight unless dates is set.
 func AppendQuotedTemporal(dst []byte, values arrow.Array, row int, dates bool) []byte {
 	if dates {

@@ -252,7 +252,7 @@ func (f *field) bindType(s types.Scalar) {
 		f.op = opDecimal
 	case types.Bool:
 		f.op = opBool
-	case types.String, types.Bytes, types.Date, types.Time, types.Interval:
+	case types.String, types.Bytes, types.Date, types.Time, types.Interval, types.WideDatetime:
 		f.op = opString
 	case types.Datetime:
 		f.op, f.want = opDatetime, "a STRING with an RFC 3339 time"

@@ -13,6 +13,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
+	"github.com/nervix-go/nervix/host/expr"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/operator/connector"
 )
@@ -108,6 +109,18 @@ func (s *repairSink) awaitAnswers() ([]connector.SinkAnswer, error) {
 
 // publish upserts or deletes rows of the stored table.
 func (s *repairSink) publish(columns []arrow.Array, deleted bool) error {
+	// A sink takes no WIDE_DATETIME.
+	columns = slices.Clone(columns)
+	for i, column := range columns {
+		const firstColumn = 2 // see record
+		field := s.schema.Field(firstColumn + i)
+		converted, distant := expr.ConvertDates(column.Data(), field.Type, memory.DefaultAllocator)
+		if len(distant) > 0 {
+			return errors.New("column " + field.Name + " has a time outside the years 1678 to 2261, which the sink cannot take")
+		}
+		columns[i] = converted
+	}
+
 	retry := osclock.FixedBackoff(pollInterval)
 	for columns[0].Len() > 0 {
 		first := s.nextID

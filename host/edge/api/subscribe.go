@@ -265,7 +265,9 @@ func (s *subscription) lost(count int64) {
 func describeFields(fields []types.Field) []map[string]any {
 	list := make([]map[string]any, len(fields))
 	for i, f := range fields {
-		list[i] = map[string]any{"name": f.External(), "type": f.Type.String(), "optional": f.Optional, "sensitive": f.Sensitive}
+		list[i] = map[string]any{
+			"name": f.External(), "type": f.Type.Narrowed().String(), "optional": f.Optional, "sensitive": f.Sensitive,
+		}
 	}
 	return list
 }

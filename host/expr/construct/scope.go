@@ -87,7 +87,7 @@ func (s *scope) record(name ast.Scope) (expr.RecordID, bool) {
 // Resolve implements expr.Scope.
 func (s *scope) Resolve(p *ast.Path) (expr.Ref, *fault.Diagnostic) {
 	ref, refusal := s.resolve(p)
-	ref.Midnight = s.midnight && ref.Type.Has(types.Date)
+	ref.Midnight = s.midnight && ref.Type.Has(types.Date, types.WideDatetime)
 	return ref, refusal
 }
 

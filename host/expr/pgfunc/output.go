@@ -3,6 +3,7 @@
 package pgfunc
 
 import (
+	"fmt"
 	"math"
 	"math/big"
 	"strconv"
@@ -35,12 +36,19 @@ func output(c *Call) (string, error) {
 		return string(AppendISOInterval(nil, v)), nil
 	}
 
-	// The remaining formats are those of a timestamptz.
-	instant, err := sqltime.ParseInstant([]byte(text))
-	if err != nil {
-		return "", errTimestamp
+	// The remaining formats are those of a timestamp or timestamptz.
+	if _, ok := sqltime.ParseInfinity([]byte(text)); ok {
+		return text, nil
 	}
-	return string(AppendInstant(nil, instant, LoadZone(c.Args[2]), format == "json timestamptz")), nil
+	instant, err := sqltime.ParseInstant([]byte(text))
+	typeName, inJSON := strings.CutPrefix(format, "json ")
+	switch {
+	case err != nil:
+		return "", errTimestamp
+	case typeName == "timestamp":
+		return string(AppendLocalTime(nil, instant, inJSON)), nil
+	}
+	return string(AppendInstant(nil, instant, LoadZone(c.Args[2]), inJSON)), nil
 }
 
 // floatOutput prints a float. For a cast to numeric, it keeps only the given significant digits.
@@ -59,10 +67,7 @@ func floatOutput(text, format string, bits, digits int) (string, error) {
 // day, and the offset always has minutes.
 func AppendInstant(dst []byte, instant time.Time, zone calendar.Zone, inJSON bool) []byte {
 	offset := int(zone.Wall(instant).Sub(instant) / time.Second)
-	layout := timestampLayout
-	if inJSON {
-		layout = "2006-01-02T15:04:05.999999"
-	}
+	layout := localLayout(inJSON)
 	switch {
 	case offset%60 != 0:
 		layout += "-07:00:00"
@@ -71,7 +76,28 @@ func AppendInstant(dst []byte, instant time.Time, zone calendar.Zone, inJSON boo
 	default:
 		layout += "-07"
 	}
-	return instant.In(time.FixedZone("", offset)).AppendFormat(dst, layout)
+	return appendWithEra(dst, instant.In(time.FixedZone("", offset)), layout)
+}
+
+// AppendLocalTime is AppendInstant for a timestamp, which has no offset.
+func AppendLocalTime(dst []byte, t time.Time, inJSON bool) []byte {
+	return appendWithEra(dst, t.UTC(), localLayout(inJSON))
+}
+
+func localLayout(inJSON bool) string {
+	if inJSON {
+		return "2006-01-02T15:04:05.999999"
+	}
+	return timestampLayout
+}
+
+// appendWithEra is time.Time.AppendFormat for a layout that starts with the year. It writes the year 0 as 1 BC.
+func appendWithEra(dst []byte, t time.Time, layout string) []byte {
+	if t.Year() > 0 {
+		return t.AppendFormat(dst, layout)
+	}
+	dst = fmt.Appendf(dst, "%04d", 1-t.Year())
+	return append(t.AppendFormat(dst, strings.TrimPrefix(layout, "2006")), " BC"...)
 }
 
 // AppendFloat appends the shortest text that reads back exactly, with an exponent where PostgreSQL has one.

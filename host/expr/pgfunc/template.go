@@ -107,12 +107,18 @@ func inCaseOf(example, text string) string {
 
 // timeToChar is to_char for a timestamptz in a zone, or for a timestamp if the zone is empty.
 func timeToChar(c *Call) (string, error) {
+	if _, ok := sqltime.ParseInfinity([]byte(c.Args[0])); ok {
+		return "", errNull
+	}
 	instant, err := sqltime.ParseInstant([]byte(c.Args[0]))
-	if err != nil || instant.Year() < 2 {
+	if err != nil {
 		return "", errTimestamp
 	}
 	zone := LoadZone(c.Args[2])
 	t := zone.Wall(instant).UTC()
+	if t.Year() < 1 {
+		return "", invalid("to_char is not supported for a time before the year 1")
+	}
 	return c.writeTemplate(func(p templatePart) (string, bool) {
 		switch p.field {
 		case "TZ":

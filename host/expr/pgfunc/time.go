@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/nervix-go/nervix/host/expr/sqltime"
 	"github.com/nervix-go/nervix/host/kernel/temporal"
 )
 
@@ -59,6 +60,8 @@ type timeScanner struct {
 	// clock has the hour, minute, second and fraction, or is nil.
 	clock    []string
 	meridiem string
+	// bc is set if the year is before Christ.
+	bc bool
 	// zone and offset are added. hasZone is set once the text has named either.
 	zone    string
 	offset  time.Duration
@@ -134,10 +137,13 @@ func (s *timeScanner) addWord(word string) (valid bool) {
 	switch {
 	case word == "am", word == "pm":
 		s.meridiem += word
+	case word == "bc" && !s.bc:
+		s.bc = true
+		return !s.clockOnly
 	case nameIndex(monthNames, word) >= 0 && !s.clockOnly:
 		s.date = append(s.date, word)
 	case nameIndex(dayNames, word) >= 0, word == "ad", word == "at", word == "on":
-		return !s.clockOnly
+		return !s.clockOnly && !s.bc
 	case s.hasZone, s.date == nil && strings.Contains(word, "/"): // the offset of a place depends on the date
 		return false
 	default:
@@ -173,10 +179,15 @@ func (s *timeScanner) day() (_ time.Time, valid bool) {
 		month, day = day, month
 	}
 	fullYear := digitsValue(year)
-	if len(year) <= 2 && leadingDigits(year) != "" {
+	switch {
+	case fullYear == 0 && (s.bc || len(year) > 2 || leadingDigits(year) == ""):
+		return time.Time{}, false
+	case s.bc:
+		fullYear = 1 - fullYear
+	case len(year) <= 2:
 		fullYear = nearestYear(fullYear)
 	}
-	date, valid := makeDate(fullYear, cmp.Or(nameIndex(monthNames, month)+1, digitsValue(month)), digitsValue(day))
+	date, valid := calendarDate(fullYear, cmp.Or(nameIndex(monthNames, month)+1, digitsValue(month)), digitsValue(day))
 	return date, valid && len(day) <= 2 && (len(month) <= 2 || nameIndex(monthNames, month) >= 0)
 }
 
@@ -188,9 +199,16 @@ func nearestYear(digits int) int {
 	return 1520 + (digits+480)%1000
 }
 
-func makeDate(year, month, day int) (_ time.Time, valid bool) {
+// calendarDate returns a day of any year, in which the year 0 is 1 BC.
+func calendarDate(year, month, day int) (_ time.Time, valid bool) {
 	t := time.Date(year, time.Month(month), day, 0, 0, 0, 0, time.UTC)
-	return t, year > 0 && year < 10000 && t.Year() == year && int(t.Month()) == month && t.Day() == day
+	return t, t.Year() == year && int(t.Month()) == month && t.Day() == day
+}
+
+// makeDate is calendarDate for the years 1 to 9999.
+func makeDate(year, month, day int) (_ time.Time, valid bool) {
+	t, valid := calendarDate(year, month, day)
+	return t, valid && year > 0 && year < 10000
 }
 
 // timeOfDay returns the clock, rounded to microseconds.
@@ -230,6 +248,9 @@ var dateBeforeClock = regexp.MustCompile(`^\d[-/\d]+ +\d+:`)
 
 // normalizeTimestamp is Normalize for a date, timestamp or timestamptz, which share one syntax.
 func normalizeTimestamp(text, typeName, zone string) (string, error) {
+	if infinity, ok := sqltime.ParseInfinity([]byte(text)); ok && typeName != "date" {
+		return string(infinity.Append(nil)), nil
+	}
 	if strings.EqualFold(text, "epoch") {
 		text = "1970-01-01 UTC"
 	}

@@ -48,7 +48,7 @@ var classes = map[string]Class{
 	"LIST<SIMPLE>": {"an ARRAY or VEC of numbers, BOOL, STRING or DATETIME",
 		listOf(func(s types.Scalar) bool { return s.Ordered() || s == types.Bool })},
 	"MOMENT": {"a DATE, DATETIME or TIME", func(t types.Type) bool {
-		return t.Scalar == types.Date || t.Scalar == types.Datetime || t.Scalar == types.Time
+		return t.Scalar == types.Date || t.Scalar.Timestamp() || t.Scalar == types.Time
 	}},
 	"MAP":    {"a MAP", func(t types.Type) bool { return t.Scalar == types.Map }},
 	"OBJECT": {"a STRUCT or MAP", func(t types.Type) bool { return t.Scalar == types.Struct || t.Scalar == types.Map }},

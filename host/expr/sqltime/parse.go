@@ -16,7 +16,7 @@ const (
 	errNotZone      SyntaxError = "the text names an unknown time zone"
 )
 
-// infiniteYear stands for 'infinity'. No type holds it, but it can be compared.
+// infiniteYear stands for 'infinity'. It is out of range for all types, but can be compared.
 const infiniteYear = 5_800_000
 
 // keyword reads epoch, infinity or -infinity, or else consumes nothing.

@@ -3,6 +3,7 @@
 package sqltime
 
 import (
+	"bytes"
 	"errors"
 	"math"
 	"time"
@@ -18,6 +19,34 @@ func ToDate(t time.Time) (d temporal.Date, ok bool) {
 
 // ToDatetime returns t as a DATETIME. ok is false if it is out of range.
 func ToDatetime(t time.Time) (ns int64, ok bool) { return temporal.Join(split(t)) }
+
+// ToTimestamp returns t as a WIDE_DATETIME, rounded down. ok is false if it is out of range.
+func ToTimestamp(t time.Time) (_ temporal.Timestamp, ok bool) {
+	return temporal.JoinTimestamp(split(t))
+}
+
+// ParseInfinity reads infinity or -infinity, in any case. ok is false for other text.
+func ParseInfinity(text []byte) (_ temporal.Timestamp, ok bool) {
+	text = bytes.TrimSpace(text)
+	if bytes.EqualFold(text, []byte("-infinity")) {
+		return temporal.MinusInfinity, true
+	}
+	return temporal.Infinity, bytes.EqualFold(text, []byte("infinity"))
+}
+
+// ParseTimestamp reads an infinity, or a time with a parser such as ParseInstant. It returns ErrRange
+// if a WIDE_DATETIME cannot hold the time.
+func ParseTimestamp(text []byte, parse func([]byte) (time.Time, error)) (temporal.Timestamp, error) {
+	if infinity, ok := ParseInfinity(text); ok {
+		return infinity, nil
+	}
+	parsed, err := parse(text)
+	t, inRange := ToTimestamp(parsed)
+	if err == nil && !inRange {
+		return 0, ErrRange
+	}
+	return t, err
+}
 
 // ToTime returns the time of day of t.
 func ToTime(t time.Time) temporal.Time {

@@ -79,7 +79,14 @@ func (s JSONStyle) AppendValue(dst []byte, column arrow.Array, row int) []byte {
 	case *array.Binary:
 		return append(base64.StdEncoding.AppendEncode(append(dst, '"'), c.Value(row)), '"')
 	case *array.Timestamp:
-		return appendInstant(dst, int64(c.Value(row)))
+		if !types.IsWide(c.DataType()) {
+			return appendInstant(dst, time.Unix(0, int64(c.Value(row))))
+		}
+		t := temporal.Timestamp(c.Value(row))
+		if !t.Finite() {
+			return append(t.Append(append(dst, '"')), '"')
+		}
+		return appendInstant(dst, t.Time())
 	case *array.Date32:
 		dst = temporal.Date(c.Value(row)).Append(append(dst, '"'))
 		if s != DateStyle {
@@ -153,17 +160,17 @@ func (s JSONStyle) appendFloat(dst []byte, x float64, bits int) []byte {
 }
 
 // appendInstant writes RFC 3339 with 0, 3, 6 or 9 fraction digits as needed.
-func appendInstant(dst []byte, ns int64) []byte {
+func appendInstant(dst []byte, t time.Time) []byte {
 	layout := `"2006-01-02T15:04:05.000000000-07:00"`
-	switch {
-	case ns%1e9 == 0:
+	switch ns := t.Nanosecond(); {
+	case ns == 0:
 		layout = `"2006-01-02T15:04:05-07:00"`
 	case ns%1e6 == 0:
 		layout = `"2006-01-02T15:04:05.000-07:00"`
 	case ns%1e3 == 0:
 		layout = `"2006-01-02T15:04:05.000000-07:00"`
 	}
-	return time.Unix(0, ns).UTC().AppendFormat(dst, layout)
+	return t.UTC().AppendFormat(dst, layout)
 }
 
 // AppendJSONString appends s in quotes, without validating UTF-8. Stored keys depend on its escapes.

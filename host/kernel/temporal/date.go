@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package temporal holds the values of DATE, TIME and INTERVAL columns, with their arithmetic and
-// their text. The values have the layout of Arrow. Dates use the proleptic Gregorian calendar.
+// Package temporal holds the values of DATE, TIME, INTERVAL and WIDE_DATETIME columns, with their
+// arithmetic and their text. The values have the layout of Arrow. Dates use the proleptic Gregorian calendar.
 package temporal
 
 import (

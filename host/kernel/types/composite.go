@@ -83,6 +83,15 @@ func (t Type) Replace(from, to Scalar) Type {
 	return t
 }
 
+// Narrowed returns t with a DATETIME for each WIDE_DATETIME.
+func (t Type) Narrowed() Type { return t.Replace(WideDatetime, Datetime) }
+
+// Widened returns t with a WIDE_DATETIME for each DATETIME.
+func (t Type) Widened() Type { return t.Replace(Datetime, WideDatetime) }
+
+// WithDatetimes returns t as it appears outside SQL, with a DATETIME for each DATE and WIDE_DATETIME.
+func (t Type) WithDatetimes() Type { return t.Narrowed().Replace(Date, Datetime) }
+
 // MemberCount returns the number of members at all levels.
 func (t Type) MemberCount() int {
 	if t.Elem != nil {

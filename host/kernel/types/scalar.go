@@ -38,6 +38,9 @@ const (
 	Date     Scalar = 21
 	Time     Scalar = 22
 	Interval Scalar = 23
+	// WideDatetime is the timestamp of PostgreSQL's dialect; see temporal.Timestamp. Clients, guests and
+	// connectors get a Datetime in its place.
+	WideDatetime Scalar = 24
 )
 
 // traits is a set of properties of a type.
@@ -59,6 +62,12 @@ const (
 
 // TimestampNS is the Arrow type of a DATETIME.
 var TimestampNS = &arrow.TimestampType{Unit: arrow.Nanosecond, TimeZone: "+00:00"}
+
+// IsWide reports whether an Arrow type is that of a WIDE_DATETIME.
+func IsWide(t arrow.DataType) bool {
+	timestamp, ok := t.(*arrow.TimestampType)
+	return ok && timestamp.Unit == arrow.Microsecond
+}
 
 // properties is the table of types. It has an entry for every uint8, so a lookup needs no bounds check
 // and a number from untrusted bytes is a safe index.
@@ -94,6 +103,10 @@ var properties = [256]struct {
 	Date:     {"DATE", "", scalar | ordered | temporal, 4, arrow.FixedWidthTypes.Date32},
 	Time:     {"TIME", "", scalar | ordered | temporal, 8, arrow.FixedWidthTypes.Time64us},
 	Interval: {"INTERVAL", "", scalar | ordered | temporal, 16, arrow.FixedWidthTypes.MonthDayNanoInterval},
+
+	WideDatetime: {
+		"WIDE_DATETIME", "", scalar | ordered | temporal, 8, &arrow.TimestampType{Unit: arrow.Microsecond, TimeZone: "+00:00"},
+	},
 }
 
 // All lists every type in the order of their numbers. Scalars lists those that every guest, plugin and
@@ -144,8 +157,11 @@ func (s Scalar) Numeric() bool { return s.is(integer | float) }
 // Ordered reports whether `<`, `<=`, `>` and `>=` are defined on s.
 func (s Scalar) Ordered() bool { return s.is(ordered) }
 
-// Temporal reports whether s is DATE, TIME or INTERVAL, whose values package temporal defines.
+// Temporal reports whether s is DATE, TIME, INTERVAL or WIDE_DATETIME, whose values package temporal defines.
 func (s Scalar) Temporal() bool { return s.is(temporal) }
+
+// Timestamp reports whether s is DATETIME or WIDE_DATETIME.
+func (s Scalar) Timestamp() bool { return s == Datetime || s == WideDatetime }
 
 // Bits returns the width of a number, and 0 for other types.
 func (s Scalar) Bits() int {

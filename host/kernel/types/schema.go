@@ -109,6 +109,12 @@ func (s *Schema) Replace(from, to Scalar) *Schema {
 	return NewSchema(s.name, fields)
 }
 
+// Narrowed applies Type.Narrowed to the fields. It returns s itself if that changes none.
+func (s *Schema) Narrowed() *Schema { return s.Replace(WideDatetime, Datetime) }
+
+// WithDatetimes applies Type.WithDatetimes to the fields. It returns s itself if that changes none.
+func (s *Schema) WithDatetimes() *Schema { return s.Narrowed().Replace(Date, Datetime) }
+
 // Arrow is the Arrow schema of a record batch of this schema. It is shared and must not be changed.
 func (s *Schema) Arrow() *arrow.Schema { return s.arrow }
 

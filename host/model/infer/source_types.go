@@ -24,6 +24,9 @@ const (
 	CommonTypesWithWarning
 	// SourceTypes chooses PostgresType, for INCLUDING TYPES.
 	SourceTypes
+	// SourceTypesForTarget is SourceTypes for a mirror with a target. A timestamp key that the connector
+	// describes as text, because it has a value such as the year 9999, stays text so that the target gets it.
+	SourceTypesForTarget
 )
 
 // ChoiceFor returns the choice for a table or mirror in a dialect.
@@ -43,7 +46,8 @@ func (choice TypeChoice) Apply(source descriptor.SourceTable) descriptor.SourceT
 	for i := range source.Columns {
 		c := &source.Columns[i]
 		typed, usable := usableType(*c, slices.Contains(source.Key, c.Name))
-		c.HasPostgresType = usable && choice == SourceTypes
+		usable = usable || choice == SourceTypes && typed.Type.Scalar.Timestamp()
+		c.HasPostgresType = usable && choice >= SourceTypes
 		switch {
 		case c.HasPostgresType && typed.Type.Leaf().Integer(): // sinks get the narrow values too
 			c.Type = strings.ToUpper(c.PostgresType)

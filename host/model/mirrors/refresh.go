@@ -112,6 +112,14 @@ func Refresh(d Domain, mirror *ast.CreateMirror, request Request, validator Vali
 	return r.result, nil
 }
 
+func (r *refresh) typeChoice() infer.TypeChoice {
+	choice := infer.ChoiceFor(r.Dialect, r.mirror.IncludingTypes)
+	if choice == infer.SourceTypes && r.mirror.Target != nil {
+		return infer.SourceTypesForTarget
+	}
+	return choice
+}
+
 // follow updates the existing members from the catalog of the source, and adds its new tables.
 func (r *refresh) follow(members []*ast.CreateTable, found descriptor.Catalog) {
 	selected := map[tableIdentity]descriptor.SourceTable{}
@@ -124,7 +132,7 @@ func (r *refresh) follow(members []*ast.CreateTable, found descriptor.Catalog) {
 		case t.Skipped != "" && len(t.Columns) == 0: // the source does not offer this table, or part of it
 			omissions = append(omissions, t)
 		default:
-			selected[identityOf(t)] = withRowID(infer.ChoiceFor(r.Dialect, r.mirror.IncludingTypes).Apply(t))
+			selected[identityOf(t)] = withRowID(r.typeChoice().Apply(t))
 		}
 	}
 
@@ -226,7 +234,7 @@ func (r *refresh) adoptMembers() []*ast.CreateTable {
 
 // addMember derives a member for a table that the mirror does not have yet, or records why it cannot.
 func (r *refresh) addMember(source descriptor.SourceTable) {
-	table, problem := r.checkedTable(r.newMemberName(source), withConvertedTexts(source))
+	table, problem := r.checkedTable(r.newMemberName(source), withConvertedTexts(source, r.sides))
 	switch {
 	case problem != "":
 		r.skip(source, problem)

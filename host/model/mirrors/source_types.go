@@ -3,6 +3,7 @@
 package mirrors
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/nervix-go/nervix/host/model/infer"
@@ -10,10 +11,13 @@ import (
 )
 
 // withConvertedTexts adds the missing text column for each number or time that INCLUDING TYPES converts from text.
-// Targets and verification then get the same values as without the clause.
-func withConvertedTexts(t descriptor.SourceTable) descriptor.SourceTable {
+// Targets and verification then get the same values as without the clause. A target also needs the text of a timestamp,
+// since the table holds more years than a sink takes.
+func withConvertedTexts(t descriptor.SourceTable, s sides) descriptor.SourceTable {
 	for i, c := range t.Columns {
-		if c.CopyOf == "" && infer.ConvertsText(c) && !t.Columns[t.ValueIndex(i)].AsText {
+		isTimestamp := c.Type == "TIMESTAMP" || s.copiesTypes && c.Type == "TIMESTAMP[]"
+		exceedsSink := s.hasTarget && c.HasPostgresType && isTimestamp && c.ID != droppedID && !slices.Contains(t.Key, c.Name)
+		if c.CopyOf == "" && (infer.ConvertsText(c) || exceedsSink) && !t.Columns[t.ValueIndex(i)].AsText {
 			t = withText(t, c.Name)
 		}
 	}

@@ -29,7 +29,7 @@ func (r *refresh) updateMember(old *ast.CreateTable, source descriptor.SourceTab
 	source = withKnownTypes(*old.Inferred, source)
 	source.History = r.historyOf(old)
 	u := r.planUpdate(old, source)
-	u.next = withConvertedTexts(u.next)
+	u.next = withConvertedTexts(u.next, r.sides)
 	if source.History.HasUnfitValues && r.mirror.Target != nil {
 		u.next = r.addTexts(old, u.next)
 	}

@@ -182,7 +182,8 @@ type Layout struct {
 const (
 	// CorrectedDialect resolves the names of a view as PostgreSQL does.
 	CorrectedDialect = 2
-	// RoundingDialect rounds a product of numerics to 22 decimal places if it might not fit its type.
+	// RoundingDialect rounds a product of numerics to 22 decimal places if it might not fit its type. It also
+	// converts text and dates to a WIDE_DATETIME.
 	RoundingDialect = 3
 )
 

@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
-	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/model/astutil"
 	"github.com/nervix-go/nervix/host/model/generations"
@@ -141,7 +140,7 @@ func relationHead(graph *model.Graph, ref ident.Ref) section {
 	var columns rows
 	for _, f := range relay.Schema.Fields() {
 		// Programs that read the JSON get a DATE as a DATETIME, as in the result of a query.
-		typ := spoken{f.Type.String(), f.Type.Replace(types.Date, types.Datetime).String()}
+		typ := spoken{f.Type.Narrowed().String(), f.Type.WithDatetimes().String()}
 		columns = append(columns, record{
 			{"name", f.External()}, {"type", typ}, {"nullable", f.Optional}, {"sensitive", f.Sensitive},
 		})

@@ -28,7 +28,7 @@ func SelectedText(selected Entries) string {
 func SelectedJSON(schema *types.Schema, selected Entries, incomplete *loss.Report) []byte {
 	var columns rows
 	for _, f := range schema.Fields() {
-		column := record{{"name", f.External()}, {"type", f.Type.Replace(types.Date, types.Datetime).String()}}
+		column := record{{"name", f.External()}, {"type", f.Type.WithDatetimes().String()}}
 		if f.Type.Scalar == types.Date {
 			column = append(column, pair{"date", true})
 		}

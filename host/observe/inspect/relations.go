@@ -11,7 +11,6 @@ import (
 	"github.com/nervix-go/nervix/host/control"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
-	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
@@ -88,7 +87,7 @@ func describeColumns(definitions catalog.Catalog, stmt *ast.DescribeColumns) (co
 		column := describe.SQLColumn{Name: f.SQLName(), Type: scalar.TypeName(t), Nullable: t.Optional, Sensitive: t.Sensitive}
 		if slices.Contains(compiled.Dates, f.Name) { // an earlier release stored it as a DATETIME
 			column.Type = "DATE"
-		} else if t.Scalar == types.Datetime && t.Logical == plan.Instant {
+		} else if t.Scalar.Timestamp() && t.Logical == plan.Instant {
 			column.Type = "TIMESTAMPTZ"
 		}
 		h.Columns, names[f.Name] = append(h.Columns, column), column.Name

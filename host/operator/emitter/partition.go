@@ -17,6 +17,8 @@ import (
 	"github.com/zeebo/xxh3"
 
 	"github.com/nervix-go/nervix/host/expr/construct"
+	"github.com/nervix-go/nervix/host/kernel/temporal"
+	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/operator/runtime"
 )
@@ -109,10 +111,18 @@ func partitionText(column arrow.Array, row int) (text string, null bool) {
 	if column.IsNull(row) {
 		return nullPartition, true
 	}
-	if times, ok := column.(*array.Timestamp); ok {
+	times, isTimestamp := column.(*array.Timestamp)
+	switch {
+	case !isTimestamp:
+		return column.ValueStr(row), false
+	case !types.IsWide(times.DataType()):
 		return time.Unix(0, int64(times.Value(row))).UTC().Format(time.RFC3339Nano), false
 	}
-	return column.ValueStr(row), false
+	t := temporal.Timestamp(times.Value(row))
+	if !t.Finite() {
+		return string(t.Append(nil)), false
+	}
+	return t.Time().Format(time.RFC3339Nano), false
 }
 
 // markEmptyPartitions marks the emitter as incomplete if it writes empty strings as null.

@@ -9,6 +9,7 @@ import (
 	"math"
 
 	"github.com/nervix-go/nervix/host/kernel/temporal"
+	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/operator/stateful"
 	"github.com/nervix-go/nervix/host/storage/keyed"
@@ -50,6 +51,8 @@ type retention struct {
 	fields *rowcodec.Fields
 	// columns has only plan.Field.
 	columns []int
+	// isWide is set if that is a WIDE_DATETIME.
+	isWide bool
 
 	// cursors is nil until all indexes are built.
 	cursors map[keyed.Branch]*retentionCursor
@@ -79,6 +82,7 @@ func newRetention(spec *tableSpec) *retention {
 	return &retention{
 		plan: spec.retention, index: NewIndex(columns, spec.layouts),
 		fields: rowcodec.NewFields(spec.rowSchema), columns: columns,
+		isWide: types.IsWide(spec.rowSchema.Field(columns[0]).Type),
 	}
 }
 
@@ -115,11 +119,14 @@ func (r *retention) rowDeadline(s *stateful.Step, row []byte) (deadline int64, o
 		return 0, false
 	}
 	r.value = r.fields.AppendRow(r.value[:0], r.columns)
-	return r.plan.Deadline(decodeTime(r.value[1:])), true // the first byte has the null bits
+	return r.plan.Deadline(r.decodeTime(r.value[1:])), true // the first byte has the null bits
 }
 
-// decodeTime returns the date and the nanoseconds since midnight of an encoded DATETIME or DATE.
-func decodeTime(value []byte) (_ temporal.Date, sinceMidnight int64) {
+// decodeTime returns the date and the nanoseconds since midnight of an encoded timestamp or date.
+func (r *retention) decodeTime(value []byte) (_ temporal.Date, sinceMidnight int64) {
+	if r.isWide {
+		return temporal.Timestamp(binary.LittleEndian.Uint64(value)).Split()
+	}
 	if len(value) == 8 {
 		return temporal.Split(int64(binary.LittleEndian.Uint64(value)))
 	}

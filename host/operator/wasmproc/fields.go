@@ -95,7 +95,7 @@ func (m *fieldMap) prepare(encoder *protocol.InputEncoder, record arrow.RecordBa
 		defer converted.Release()
 		if len(failed) > 0 {
 			return fault.New(fault.WasmUnencodable, "wasmproc.prepare", ident.Ref{},
-				"field "+f.Name+": "+expr.DateOutOfRange, nil)
+				"field "+f.Name+": "+expr.OutOfRange(m.input.Actual.Field(m.input.Column(i)).Type), nil)
 		}
 		columns[i] = converted
 	}

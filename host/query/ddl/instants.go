@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/nervix-go/nervix/host/expr/pgfunc"
+	"github.com/nervix-go/nervix/host/expr/sqltime"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
 )
@@ -44,7 +45,9 @@ func (f *instantFixer) visit(e *ast.SQLExpr, expected bool) {
 		// A literal that has a zone means the same in any other.
 		utc, err := pgfunc.Normalize(e.Text, "timestamptz", f.zone)
 		if elsewhere, _ := pgfunc.Normalize(e.Text, "timestamptz", "+00:01"); err == nil && elsewhere != utc {
-			f.edits = append(f.edits, parse.Edit{Span: e.Span, Text: "'" + utc + "+00'"})
+			instant, _ := sqltime.ParseInstant([]byte(utc)) // Normalize has written it
+			fixed := pgfunc.AppendInstant(nil, instant, pgfunc.LoadZone(""), false)
+			f.edits = append(f.edits, parse.Edit{Span: e.Span, Text: "'" + string(fixed) + "'"})
 		}
 	case e.Kind == ast.SQLCast:
 		expected = f.isInstant(e)

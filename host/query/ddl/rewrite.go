@@ -11,6 +11,7 @@ import (
 	"github.com/nervix-go/nervix/host/control/planner"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/model/astutil"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
@@ -55,6 +56,8 @@ type origin struct {
 	restarts bool
 	// mayBeNull is false if all values are known to be present.
 	mayBeNull bool
+	// narrow is set if the column is one of model.NarrowColumns, and keeps its type.
+	narrow bool
 	// fill is the default of a new column, or nil. encoded is its value, once SetFill has been called.
 	fill    *ast.SQLExpr
 	encoded []byte
@@ -71,10 +74,12 @@ func (d *Draft) NewRewrite(table *ast.CreateTable) *Rewrite {
 	if r.Source != nil {
 		sourceNumbers = r.Source.History().Numbers()
 	}
+	narrow := model.NarrowColumns(d.Catalog, table.DefName())
 	for i, number := range table.History().Numbers() {
 		r.origins = append(r.origins, origin{
 			value: print.SQLName(table.Columns[i].Name.Text), column: slices.Index(sourceNumbers, number), previous: i,
 			mayBeNull: !table.Columns[i].NotNull && !r.mentions(r.table.Key, i),
+			narrow:    slices.Contains(narrow, table.Columns[i].Name.Text),
 		})
 	}
 	if r.Source != nil {
@@ -127,6 +132,16 @@ func (r *Rewrite) Table() *ast.CreateTable {
 		r.table.Text.Value = print.TableElements(r.table)
 	}
 	return r.table
+}
+
+// NarrowColumns returns the names of the columns of the new table that must remain a DATETIME.
+func (r *Rewrite) NarrowColumns() (names []string) {
+	for i, o := range r.origins {
+		if o.narrow {
+			names = append(names, r.table.Columns[i].Name.Text)
+		}
+	}
+	return names
 }
 
 // Copy returns the INSERT that fills the new table, under a committed name. Source must not be nil.
@@ -202,7 +217,7 @@ func (r *Rewrite) changeColumn(i int, c ast.TableChange) error {
 		return r.renameColumn(i, ast.SQLName{Text: c.Text, Span: c.Name.Span})
 	case ast.SetColumnType:
 		column.TypeText, r.needsCopy = c.Text, true
-		r.origins[i].value = cmp.Or(c.Using, r.origins[i].value)
+		r.origins[i].value, r.origins[i].narrow = cmp.Or(c.Using, r.origins[i].value), false
 		if column.Identity != nil { // SERIAL would determine the type
 			column.Identity.Serial = false
 		}

@@ -226,6 +226,10 @@ func declaredParameters(q *ast.Query, options Options) []sqlapi.Parameter {
 			if t, refinement := pgtypes.RefinementOf(declared.OID); refinement != "" {
 				parameters[i].Type, parameters[i].Refinement = t, refinement
 			}
+			// Only the native protocol declares a DATETIME, for an argument with nanoseconds.
+			if options.Postgres || declared.Type.Has(types.WideDatetime) {
+				parameters[i].Type = parameters[i].Type.Widened()
+			}
 		}
 		switch declared.OID {
 		case pgtypes.NumericOID:

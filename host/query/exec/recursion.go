@@ -66,7 +66,7 @@ func (p *Plan) planRecursion(r *request, index int) (err error) {
 	// The seed decides the columns of the input.
 	c := &recursion{input: ident.Name("recursive query " + strconv.Itoa(index+1)), distinct: !step.Selects[0].Operator.All}
 	p.recursions[c.input] = c
-	c.seed, err = p.planTerm(r, index, selectAll(&ast.FromItem{Node: seed.Node, Query: &seed}))
+	c.seed, err = p.planWideTerm(r, index, selectAll(&ast.FromItem{Node: seed.Node, Query: &seed}))
 	if err != nil {
 		return err
 	}
@@ -77,7 +77,7 @@ func (p *Plan) planRecursion(r *request, index int) (err error) {
 
 	// DuckDB casts the rows of the step to those columns, and PostgreSQL requires equal types.
 	stepQuery := selectAll(&ast.FromItem{Node: step.Node, Query: &step})
-	c.step, err = p.planTerm(r, index+1, stepQuery)
+	c.step, err = p.planWideTerm(r, index+1, stepQuery)
 	if err == nil && !r.Dialect.Postgres && len(c.seed.columns) == len(c.step.columns) {
 		stepQuery.Selects[0].Items = c.convertedColumns()
 		c.step, err = p.planTerm(r, index+1, stepQuery)
@@ -106,6 +106,34 @@ func (p *Plan) planTerm(r *request, visible int, q *ast.Query) (*Plan, error) {
 	r.Declared = term.parameters
 	p.dependOn(term)
 	return term, nil
+}
+
+// planWideTerm is planTerm for a result of selectAll. In PostgreSQL's dialect it widens all timestamps, so
+// that those of the two terms have the same type.
+func (p *Plan) planWideTerm(r *request, visible int, q *ast.Query) (*Plan, error) {
+	term, err := p.planTerm(r, visible, q)
+	isNarrow := func(c query.Column) bool { return c.Type.Leaf() == types.Datetime }
+	if err != nil || !r.Dialect.Postgres || !slices.ContainsFunc(term.columns, isNarrow) {
+		return term, err
+	}
+	from := q.Selects[0].From
+	from.Alias = ast.SQLName{Text: "term"}
+	var items []ast.SelectItem
+	for i, column := range term.columns {
+		name := ast.SQLName{Text: "c" + strconv.Itoa(i)}
+		from.Columns = append(from.Columns, name)
+		value := &ast.SQLExpr{Node: q.Node, Kind: ast.SQLColumn, Names: []ast.SQLName{name}}
+		if isNarrow(column) {
+			wide := ast.TableColumn{Type: column.Type.Widened(), TypeNames: []string{"TIMESTAMPTZ"}}
+			if term.compiled.Columns[i].Refinement != "" {
+				wide.TypeNames[0] = "TIMESTAMP"
+			}
+			value = wide.Cast("cast", value)
+		}
+		items = append(items, ast.SelectItem{Node: q.Node, Expr: value, Alias: ast.SQLName{Text: column.Name}})
+	}
+	q.Selects[0].Items = items
+	return p.planTerm(r, visible, q)
 }
 
 // dependOn records what a plan that p runs has read.

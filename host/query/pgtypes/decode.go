@@ -80,7 +80,7 @@ func (s Style) NewDecoder(t types.Type, oid uint32, format Format) Decoder {
 		if invalid == errSyntax {
 			hint = "write it like " + cmp.Or(examples[OID(t)], `{1,2} or {"a b",c}`)
 		}
-		return query.NewError(invalid.code, invalid.text+" "+t.String(), hint)
+		return query.NewError(invalid.code, invalid.text+" "+t.Narrowed().String(), hint)
 	}
 }
 
@@ -101,12 +101,12 @@ func (s Style) textDecoder(t types.Type, oid uint32) Decoder {
 		return listDecoder(t, textElements, s.textDecoder(t.Item(), elementOIDs[oid]))
 	case t.IsNested():
 		return jsonDecoder(t)
-	case s.OtherDateOrder && (t.Scalar == types.Date || t.Scalar == types.Datetime):
+	case s.OtherDateOrder && (t.Scalar == types.Date || t.Scalar.Timestamp()):
 		s.OtherDateOrder = false
 		return requireLeadingYear(s.textDecoder(t, oid))
 	case s.Postgres && normalizedTypes[oid] != "":
 		return s.normalizingDecoder(normalizedTypes[oid])
-	case t.Scalar == types.Datetime && oid == TimestampOID:
+	case t.Scalar.Timestamp() && oid == TimestampOID:
 		return func(b array.Builder, text []byte) error { return decodeTimestamp(b, text, sqltime.ParseLocal) }
 	case t.Scalar == types.I64 && oid != NumericOID:
 		return decodeBigint
@@ -266,6 +266,11 @@ func ParseBool(text string) (bool, error) {
 }
 
 func decodeTimestamp(b array.Builder, text []byte, read func([]byte) (time.Time, error)) error {
+	if types.IsWide(b.Type()) {
+		t, err := sqltime.ParseTimestamp(text, func(text []byte) (time.Time, error) { return parseMoment(text, read) })
+		b.(*array.TimestampBuilder).Append(arrow.Timestamp(t))
+		return classify(err)
+	}
 	instant, err := parseMoment(text, read)
 	nanos, ok := sqltime.ToDatetime(instant)
 	if err == nil && !ok {

@@ -89,12 +89,14 @@ func binaryToText(scratch []byte, oid uint32, data []byte) ([]byte, error) {
 		}
 		return temporal.Time(word).Append(scratch), nil
 	case TimestampOID, TimestamptzOID:
-		days, micros := temporal.FloorDiv(int64(word), temporal.MicrosPerDay)
-		date, ok := temporal.DateFromDays(days + epochDays)
-		if !ok {
+		switch t := temporal.Timestamp(word); {
+		case !t.Finite():
+			return t.Append(scratch), nil
+		case t < temporal.MinTimestamp-epochMicros, t > temporal.MaxTimestamp-epochMicros:
 			return nil, errRange
+		default:
+			return append((t + epochMicros).Append(scratch), "+00"...), nil
 		}
-		return appendTimestamp(scratch, date, temporal.Time(micros)), nil
 	case IntervalOID:
 		v := temporal.Interval{Nanoseconds: int64(word) * 1000}
 		v.Days, v.Months = int32(binary.BigEndian.Uint32(data[8:])), int32(binary.BigEndian.Uint32(data[12:]))

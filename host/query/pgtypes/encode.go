@@ -3,7 +3,6 @@
 package pgtypes
 
 import (
-	"bytes"
 	"encoding/binary"
 	"encoding/hex"
 	"math"
@@ -45,12 +44,8 @@ func (s Style) NewEncoder(t types.Type, oid uint32, format Format) Encoder {
 		return binaryArrayEncoder(t.Item(), oid)
 	case t.IsList():
 		return s.textArrayEncoder(t.Item(), oid)
-	case format == Text && oid == TimestampOID:
-		return func(dst []byte, column arrow.Array, row int) []byte {
-			return bytes.TrimSuffix(appendText(dst, column, row), []byte("+00"))
-		}
-	case format == Text && t.Scalar == types.Datetime && s.Zone != "":
-		return s.instantEncoder()
+	case format == Text && t.Scalar.Timestamp():
+		return s.timestampEncoder(oid)
 	case format == Text && t.Scalar == types.Interval && s.ISOIntervals:
 		return appendISOInterval
 	case format == Text:
@@ -120,9 +115,6 @@ func appendText(dst []byte, column arrow.Array, row int) []byte {
 		return pgfunc.AppendFloat(dst, c.Value(row), 64)
 	case *array.Decimal128:
 		return decimal.AppendRow(dst, c.Data(), row)
-	case *array.Timestamp:
-		date, nanos := temporal.Split(int64(c.Value(row)))
-		return appendTimestamp(dst, date, temporal.Time(nanos/1000))
 	case *array.Date32:
 		return temporal.Date(c.Value(row)).Append(dst)
 	case *array.Time64:
@@ -133,9 +125,13 @@ func appendText(dst []byte, column arrow.Array, row int) []byte {
 	return strconv.AppendInt(dst, integerAt(column, row), 10)
 }
 
-func appendTimestamp(dst []byte, date temporal.Date, clock temporal.Time) []byte {
-	dst = append(date.Append(dst), ' ')
-	return append(clock.Append(dst), "+00"...)
+// timestampAt returns a value of either type of timestamp. It drops the nanoseconds of a DATETIME.
+func timestampAt(column *array.Timestamp, row int) temporal.Timestamp {
+	if types.IsWide(column.DataType()) {
+		return temporal.Timestamp(column.Value(row))
+	}
+	micros, _ := temporal.FloorDiv(int64(column.Value(row)), 1000)
+	return temporal.Timestamp(micros)
 }
 
 func appendBinary(dst []byte, column arrow.Array, row int) []byte {
@@ -154,8 +150,11 @@ func appendBinary(dst []byte, column arrow.Array, row int) []byte {
 	case *array.Float64:
 		return binary.BigEndian.AppendUint64(dst, math.Float64bits(c.Value(row)))
 	case *array.Timestamp:
-		micros, _ := temporal.FloorDiv(int64(c.Value(row)), 1000)
-		return binary.BigEndian.AppendUint64(dst, uint64(micros-epochMicros))
+		t := timestampAt(c, row)
+		if t.Finite() {
+			t -= epochMicros
+		}
+		return binary.BigEndian.AppendUint64(dst, uint64(t))
 	case *array.Date32:
 		return binary.BigEndian.AppendUint32(dst, uint32(c.Value(row)-epochDays))
 	case *array.Time64:

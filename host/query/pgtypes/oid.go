@@ -108,6 +108,7 @@ var scalarOIDs = [256]uint32{
 	types.F32: Float4OID, types.F64: Float8OID,
 	types.Bool: BoolOID, types.String: TextOID, types.Bytes: ByteaOID,
 	types.Datetime: TimestamptzOID, types.Date: DateOID, types.Time: TimeOID, types.Interval: IntervalOID,
+	types.WideDatetime: TimestamptzOID,
 }
 
 // OID returns the PostgreSQL type of t. Lists of scalars are arrays, and other nested types are jsonb.

@@ -5,7 +5,6 @@ package pgtypes
 import (
 	"bytes"
 	"regexp"
-	"time"
 	"unicode/utf8"
 
 	"github.com/apache/arrow-go/v18/arrow"
@@ -50,10 +49,21 @@ func (s Style) normalizingDecoder(typeName string) Decoder {
 	}
 }
 
-func (s Style) instantEncoder() Encoder {
+// timestampEncoder returns the text encoder of a timestamp or timestamptz.
+func (s Style) timestampEncoder(oid uint32) Encoder {
+	const year1 = temporal.Timestamp(temporal.MinDate) * temporal.MicrosPerDay
 	zone := pgfunc.LoadZone(s.Zone)
 	return func(dst []byte, column arrow.Array, row int) []byte {
-		return pgfunc.AppendInstant(dst, time.Unix(0, int64(column.(*array.Timestamp).Value(row))), zone, false)
+		switch t := timestampAt(column.(*array.Timestamp), row); {
+		case !t.Finite(), oid == TimestampOID && t >= year1:
+			return t.Append(dst)
+		case oid == TimestampOID:
+			return pgfunc.AppendLocalTime(dst, t.Time(), false)
+		case s.Zone == "" && t >= year1:
+			return append(t.Append(dst), "+00"...)
+		default:
+			return pgfunc.AppendInstant(dst, t.Time(), zone, false)
+		}
 	}
 }
 

@@ -20,7 +20,7 @@ import (
 
 // MayRound reports whether a decoder for t can lose a part of a value, such as digits or a time of day.
 func MayRound(t types.Type) bool {
-	return t.Has(types.Decimal, types.F32, types.F64, types.Date, types.Time)
+	return t.Has(types.Decimal, types.F32, types.F64, types.Date, types.Time, types.WideDatetime)
 }
 
 // LosesSpelling reports whether a text may be printed differently once it is a number of type t.
@@ -119,19 +119,24 @@ func widenJSON(t types.Type, values [][]byte) (_ types.Type, err error) {
 	return types.ListOf(item), nil
 }
 
-// widenScalars is widenJSON for a number, date or time of day.
+// widenScalars is widenJSON for a number, date, time of day or WIDE_DATETIME.
 func widenScalars(t types.Type, values [][]byte) (types.Type, error) {
 	texts := make([]string, len(values))
 	for i, value := range values {
 		texts[i] = strings.Trim(string(value), `"`+whitespace)
 	}
-	if t.Scalar != types.Date && t.Scalar != types.Time {
+	if !t.Scalar.Temporal() {
 		return widenNumbers(t, texts, true)
 	}
 	for _, text := range texts {
 		// A timestamp at midnight counts as a date, since JSON and Go have no other form of one.
 		moment, err := sqltime.ParseLocal([]byte(text))
-		if err == nil && (t.Scalar == types.Time || sqltime.ToTime(moment) != 0) {
+		loses := t.Scalar == types.Time || sqltime.ToTime(moment) != 0
+		if t.Scalar == types.WideDatetime {
+			_, fits := sqltime.ToDatetime(moment)
+			loses = fits && moment.Nanosecond()%1000 != 0
+		}
+		if err == nil && loses {
 			return types.Of(types.Datetime), nil
 		}
 	}

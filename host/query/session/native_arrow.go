@@ -13,6 +13,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
 	"github.com/nervix-go/nervix/host/arrowipc"
+	"github.com/nervix-go/nervix/host/expr"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/temporal"
@@ -26,6 +27,7 @@ import (
 // encodeReturned encodes the rows of RETURNING, which are in memory, and closes them.
 func encodeReturned(ctx context.Context, fields []types.Field, rows query.Rows) (wire.ReturnedRows, error) {
 	defer rows.Close()
+	fields = narrowedFields(fields)
 	returned := wire.ReturnedRows{Fields: fields}
 	pieces := make([][]arrow.Array, len(fields))
 	for {
@@ -33,6 +35,10 @@ func encodeReturned(ctx context.Context, fields []types.Field, rows query.Rows) 
 		if err == io.EOF {
 			break
 		} else if err != nil {
+			return returned, err
+		}
+		record, err = convertTimestamps(record, fields)
+		if err != nil {
 			return returned, err
 		}
 		for i, column := range record.Columns() {
@@ -56,6 +62,35 @@ func encodeReturned(ctx context.Context, fields []types.Field, rows query.Rows) 
 	parts, _, err := new(arrowipc.Encoder).Encode(record)
 	returned.Message = slices.Concat(parts...)
 	return returned, err
+}
+
+// narrowedFields returns fields as the clients of the native protocol know them.
+func narrowedFields(fields []types.Field) []types.Field {
+	fields = slices.Clone(fields)
+	for i, f := range fields {
+		fields[i].Type = f.Type.Narrowed()
+	}
+	return fields
+}
+
+// convertTimestamps returns a record whose timestamps are as wide as those of some fields.
+func convertTimestamps(record arrow.RecordBatch, fields []types.Field) (arrow.RecordBatch, error) {
+	for i, f := range fields {
+		to := record.Schema().Field(i)
+		if !f.Type.Has(types.Datetime, types.WideDatetime) || arrow.TypeEqual(to.Type, f.Type.Arrow()) {
+			continue
+		}
+		to.Type = f.Type.Arrow()
+		converted, distant := expr.ConvertDates(record.Column(i).Data(), to.Type, memory.DefaultAllocator)
+		if len(distant) > 0 {
+			return nil, query.NewError(fault.ValueRange,
+				"column "+f.External()+": "+expr.OutOfRange(f.Type.Widened()), "cast the column to VARCHAR")
+		}
+		arrowFields, columns := record.Schema().Fields(), slices.Clone(record.Columns())
+		arrowFields[i], columns[i] = to, converted
+		record = array.NewRecordBatch(arrow.NewSchema(arrowFields, nil), columns, record.NumRows())
+	}
+	return record, nil
 }
 
 // PrepareAppend implements query.Streamer. An append is a COPY FROM that is alone in its transaction.
@@ -91,7 +126,7 @@ func (v *Service) PrepareAppend(
 		_, err = p.execute(ctx, query.Call{Input: appendedRows{input, p}, Last: true})
 		return withCause(ctx, err)
 	}
-	return query.Append{Fields: fieldsOf(p.columns), Run: run}, nil
+	return query.Append{Fields: narrowedFields(fieldsOf(p.columns)), Run: run}, nil
 }
 
 // parseAppendTarget returns the COPY FROM for `table [(columns)]`. A plain name needs no quotes.
@@ -108,7 +143,7 @@ func parseAppendTarget(target string) (*ast.Copy, error) {
 	return &ast.Copy{Table: parsed.Table, Columns: parsed.Columns}, nil
 }
 
-// appendedRows checks the input of an append.
+// appendedRows checks and converts the input of an append.
 type appendedRows struct {
 	query.Rows
 	statement *planned
@@ -133,7 +168,7 @@ func (r appendedRows) Next(ctx context.Context) (arrow.RecordBatch, error) {
 				"a DATE is from 0001-01-01 to 9999-12-31, and a TIME from 00:00 to 24:00")
 		}
 	}
-	return record, nil
+	return convertTimestamps(record, fieldsOf(r.statement.columns))
 }
 
 // timesInRange reports whether every DATE and TIME in a column is valid. Arrow's types hold more.

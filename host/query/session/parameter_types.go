@@ -29,7 +29,7 @@ func isTime(s types.Scalar) bool { return s.Temporal() || s == types.Datetime }
 
 // canStandFor reports whether the text of a time of the stated type keeps its meaning as another type.
 func canStandFor(stated, other types.Scalar) bool {
-	onCalendar := func(s types.Scalar) bool { return s == types.Date || s == types.Datetime }
+	onCalendar := func(s types.Scalar) bool { return s == types.Date || s.Timestamp() }
 	return other == stated || other == types.String || onCalendar(stated) && onCalendar(other)
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/nervix-go/nervix/host/control"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/model/astutil"
 	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/model/generations"
@@ -194,7 +195,7 @@ func (c *tableCopy) queue(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	staged, err := s.createStaged(ctx, *table, "")
+	staged, err := s.createStaged(ctx, *table, "", model.NarrowColumns(c.point.Graph().Catalog(), c.past.DefName())...)
 	if err != nil {
 		return err
 	}

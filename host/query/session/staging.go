@@ -39,12 +39,20 @@ func (s *session) newStagedName(lastPart, suffix string) ident.Name {
 	return ast.InNamespace(fmt.Sprint(ast.StagingPrefix, s.ownerTag, "_", s.stagedTables, suffix), lastPart)
 }
 
-// createStaged commits a table under a hidden name, which it returns. suffix is "" or ast.AlteredSuffix.
-func (s *session) createStaged(ctx context.Context, table ast.CreateTable, suffix string) (ident.Name, error) {
+// createStaged commits a table under a hidden name, which it returns. suffix is "" or ast.AlteredSuffix. narrow
+// names the columns that copy one of model.NarrowColumns.
+func (s *session) createStaged(ctx context.Context, table ast.CreateTable, suffix string, narrow ...string) (ident.Name, error) {
 	if err := s.checkWritable(); err != nil {
 		return "", err
 	}
 	table.Name.Name, table.Writable = s.newStagedName(ast.LastPart(string(table.DefName())), suffix), true
+	removed := ast.Labels{}
+	for _, column := range narrow {
+		if s.isPostgres() { // no other dialect has wide columns
+			table.Labels = table.Labels.With(ast.Labels{model.NarrowLabel + column: "yes"})
+			removed[model.NarrowLabel+column] = ""
+		}
+	}
 	text := print.Statement(&table)
 	if s.isPostgres() {
 		text = ddl.WithFixedInstants(text, s.settings.zone)
@@ -56,6 +64,10 @@ func (s *session) createStaged(ctx context.Context, table ast.CreateTable, suffi
 	out, err := internal.send(ctx, text)
 	if out.Disposition == control.Unknown { // it may appear after the rollback has looked for it
 		s.abandoned.Store(table.DefName(), true)
+	}
+	if err == nil && len(removed) > 0 {
+		ops := []ast.AlterOp{{Verb: ast.SetLabels, Value: removed}}
+		_, err = internal.send(ctx, print.Statement(&ast.Alter{Kind: ident.KindTable, Name: table.Name, Ops: ops}))
 	}
 	if err != nil {
 		return "", unlocated(err)
@@ -107,7 +119,7 @@ func (s *session) rewriteTable(ctx context.Context, r *ddl.Rewrite) error {
 	if r.Source != nil {
 		suffix = ast.AlteredSuffix
 	}
-	staged, err := s.createStaged(ctx, *r.Table(), suffix)
+	staged, err := s.createStaged(ctx, *r.Table(), suffix, r.NarrowColumns()...)
 	if err == nil {
 		err = s.queueAll(ctx, r.Swap(staged))
 	}

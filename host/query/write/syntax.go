@@ -120,7 +120,7 @@ func (p *planner) inputLayouts(unparsed bool) map[ident.Name]*ast.Layout {
 		if enum := p.target.definition.Columns[i].Spelling.Enum; enum != "" && !unparsed {
 			enums[f.Name], enums[excludedField(i)] = enum, enum
 		}
-		if !unparsed || f.Type.Leaf() == types.Datetime {
+		if !unparsed || f.Type.Leaf().Timestamp() {
 			name := p.target.definition.Compiled.Layout.Logical[string(f.Name)]
 			logical[string(f.Name)] = name
 			logical[string(excludedField(i))] = name

@@ -162,7 +162,7 @@ func (p *planner) planValues(s *ast.Insert) {
 // '2026-01-01'::date. It returns any other value unchanged.
 func (p *planner) withoutRedundantCast(e *ast.SQLExpr, column int) *ast.SQLExpr {
 	c := &p.target.definition.Columns[column]
-	if e.Kind == ast.SQLCast && e.Text == "cast" && e.Type.Equal(p.target.fields[column].Type) &&
+	if e.Kind == ast.SQLCast && e.Text == "cast" && e.Type.Equal(p.target.fields[column].Type.Narrowed()) &&
 		e.Spelling == c.Spelling && slices.Equal(e.TypeNames, c.TypeNames) && !p.isBareNumeric(column) {
 		return e.Args[0]
 	}
@@ -182,7 +182,7 @@ func (p *planner) literalText(e *ast.SQLExpr, column int) (_ string, ok bool) {
 	case spelling.Enum != "" && (t.IsList() || !p.isEnumValue(spelling.Enum, text)):
 	case p.dialect.Postgres && spelling.HasLength && (len(text) > spelling.Length || spelling.Name != ""):
 	case p.dialect.Postgres && (spelling.Name == "NAME" || spelling.Name == "OID"):
-	case p.dialect.LiteralZone != "" && t.Has(types.Datetime):
+	case p.dialect.LiteralZone != "" && t.Has(types.Datetime, types.WideDatetime):
 	case p.isBareNumeric(column) && !holdsDigits(t, text):
 	case e.Kind == ast.SQLString && (p.postgres || t.Scalar == types.String),
 		e.Kind == ast.SQLNumber && (t.Scalar.Numeric() || t.Scalar == types.Decimal),
@@ -373,6 +373,7 @@ func (p *planner) planParameter(casts []*ast.SQLExpr, declared query.Column) par
 	}
 	converts := func(cast *ast.SQLExpr) bool {
 		return !cast.Type.Equal(inferred.Type) || p.refines(cast) ||
+			cast.Type.Has(types.WideDatetime) ||
 			p.dialect.Postgres && (cast.Type.Has(types.Datetime) || cast.Text != exec.AssignmentCast || declared.OID != 0) ||
 			sqlapi.IsBareNumeric(cast.Type, cast.TypeNames)
 	}

@@ -61,10 +61,7 @@ func (st *stream) sendResult(user ident.Name) (e *ending) {
 	}
 	defer rows.Close()
 
-	shown := types.NewSchema("", fields)
-	if st.open.NewestType != wire.StoredTypes {
-		shown = shown.Replace(types.Date, types.Datetime)
-	}
+	shown := st.shownSchema(types.NewSchema("", fields))
 	s.fields, s.schema = fields, wire.RowsSchema(st.open.Kind, shown.Fields())
 	opened := wire.RowsOpened{Fields: shown.Fields()}
 	if st.subscription != nil {
@@ -116,12 +113,12 @@ func (s *resultSender) failure(err error) *ending {
 func (s *resultSender) send(record arrow.RecordBatch) *ending {
 	columns := slices.Clone(record.Columns())
 	for i, f := range s.fields {
-		if !f.Type.Has(types.Date) {
+		if !f.Type.Has(types.Date, types.WideDatetime) {
 			continue
 		}
 		converted, distant := expr.ConvertDates(columns[i].Data(), s.schema.Field(i).Type, memory.DefaultAllocator)
 		if len(distant) > 0 {
-			e := final(fault.ValueRange, "column "+f.External()+": "+expr.DateOutOfRange)
+			e := final(fault.ValueRange, "column "+f.External()+": "+expr.OutOfRange(f.Type))
 			e.Hint = "cast the column to VARCHAR"
 			return e
 		}

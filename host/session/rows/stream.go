@@ -140,6 +140,14 @@ func (s *Server) serve(ctx context.Context, conn peer.Stream, user ident.Name, r
 	}
 }
 
+// shownSchema returns a schema with the types in which the client gets its values.
+func (st *stream) shownSchema(stored *types.Schema) *types.Schema {
+	if st.open.NewestType == wire.StoredTypes {
+		return stored.Narrowed()
+	}
+	return stored.WithDatetimes()
+}
+
 // accept sends the first frame, unless the client could not decode the type of a field.
 func (st *stream) accept(opened wire.RowsOpened) *ending {
 	for _, f := range slices.Concat(opened.Fields, opened.KeyFields) {

@@ -82,10 +82,7 @@ func (st *stream) subscribe(d *registry.Domain) (e *ending) {
 		return diagnosed(bad[0], st.open.Text)
 	}
 	relay := plan.Relay
-	shown := relay.Schema
-	if st.open.NewestType != wire.StoredTypes {
-		shown = shown.Replace(types.Date, types.Datetime)
-	}
+	shown := st.shownSchema(relay.Schema)
 	filtering, stop := st.filterContext()
 	defer stop()
 	meter := memaccount.NewMeter(filtering)
@@ -351,11 +348,11 @@ func allRows(n int) []uint32 {
 }
 
 // convertDates returns a record with the subscriber's types, which the caller releases. distant lists the
-// rows in which a DATE that would be sent is outside the range of DATETIME.
+// rows in which a date or timestamp that would be sent is outside the range of DATETIME.
 func (s *subscriber) convertDates(record arrow.RecordBatch) (_ arrow.RecordBatch, distant []int) {
 	columns := slices.Clone(record.Columns())
 	for i, f := range s.plan.Relay.Schema.Fields() {
-		if !f.Type.Has(types.Date) {
+		if !f.Type.Has(types.Date, types.WideDatetime) {
 			continue
 		}
 		converted, failed := expr.ConvertDates(columns[i].Data(), s.schema.Field(i).Type, s.server.alloc)
@@ -374,10 +371,14 @@ func (s *subscriber) withoutDistant(record arrow.RecordBatch, rows []uint32, all
 	if all {
 		rows = allRows(int(record.NumRows()))
 	}
+	reason := expr.OutOfRange(types.Of(types.Date))
+	if schema := s.plan.Relay.Schema; schema.Narrowed() != schema {
+		reason = expr.OutOfRange(types.Of(types.WideDatetime))
+	}
 	return slices.DeleteFunc(rows, func(row uint32) bool {
 		_, isDistant := slices.BinarySearch(distant, int(row))
 		if isDistant {
-			s.lose(1, expr.DateOutOfRange)
+			s.lose(1, reason)
 		}
 		return isDistant
 	})

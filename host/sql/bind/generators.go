@@ -124,7 +124,7 @@ func (c *clause) series(s *scope, args []*plan.Expr, inclusive bool) *plan.Expr 
 	}
 	bound, step := types.Of(types.I64), types.Of(types.I64)
 	isTime := func(arg *plan.Expr) bool {
-		return arg.Is(types.Datetime) || arg.Is(types.Date) || arg.Is(types.Interval)
+		return arg.Type.Scalar.Timestamp() || arg.Is(types.Date) || arg.Is(types.Interval)
 	}
 	if slices.ContainsFunc(args, isTime) {
 		bound, step = types.Of(types.Datetime), types.Of(types.Interval)

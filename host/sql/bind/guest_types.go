@@ -73,7 +73,8 @@ func (b *Binder) withLambda(function string, list *plan.Expr, body func(*plan.Ex
 // guestType returns the type in which a guest sees a scalar or list. A struct or map in a list is JSON.
 func guestType(t plan.Type) plan.Type {
 	switch {
-	case !t.IsComposite() && slices.Contains(types.Scalars, t.Replace(types.Date, types.Datetime).Leaf()):
+	case !t.IsComposite() && slices.Contains(types.Scalars, t.WithDatetimes().Leaf()):
+		t.Type = t.Narrowed()
 	case t.IsList():
 		element := guestType(t.Element())
 		t.Type, t.Logical = types.Type{Scalar: types.Vec, Elem: &element.Type}, element.Logical

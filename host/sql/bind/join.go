@@ -104,7 +104,9 @@ func (j *joining) bindConditions() {
 		x := left[j.leftIndex(left, name)]
 		y := right[j.mustLookUp(right, "", name)]
 		integers := x.value.Type.Scalar.Integer() && y.value.Type.Scalar.Integer()
-		if j.Dialect.Postgres && !x.value.Type.Identical(y.value.Type) && !integers {
+		xType, yType := x.value.Type, y.value.Type
+		xType.Type, yType.Type = xType.Narrowed(), yType.Narrowed()
+		if j.Dialect.Postgres && !xType.Identical(yType) && !integers {
 			j.RejectInPostgres("USING with columns of different types", "write JOIN .. ON")
 		}
 		j.on = append(j.on, j.writtenOperator(op, x.value, y.value))
@@ -170,9 +172,9 @@ func (j *joining) mergedBindings() []binding {
 // mergedValue returns the value of a column of USING, given those of the left and the right side.
 // In PostgreSQL's dialect it has the wider of their types.
 func (j *joining) mergedValue(x, y *plan.Expr) *plan.Expr {
-	if j.Dialect.PostgresNames() && x.Type.Scalar != y.Type.Scalar {
+	if j.Dialect.PostgresNames() && x.Type.Leaf() != y.Type.Leaf() {
 		wide := j.PostgresUnify(x, y)
-		if j.Type == ast.InnerJoin && !j.AsOf && wide[1].Type.Scalar == y.Type.Scalar {
+		if j.Type == ast.InnerJoin && !j.AsOf && wide[1].Type.Leaf() == y.Type.Leaf() {
 			return y // it is equal, and needs no cast
 		}
 		x, y = wide[0], wide[1]

@@ -286,7 +286,7 @@ func (c *clause) postgresSeries(s *scope, args []*plan.Expr) *plan.Expr {
 		args = c.PostgresUnify(args...)
 		return c.Cast(c.series(s, args, true), args[0].Type)
 	}
-	if len(args) == 2 || t.Scalar != types.Date && t.Scalar != types.Datetime {
+	if len(args) == 2 || t.Scalar != types.Date && !t.Scalar.Timestamp() {
 		c.RejectInPostgres("generate_series of these types", "pass integers, or two timestamps and an interval")
 	}
 

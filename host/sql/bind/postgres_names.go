@@ -99,6 +99,7 @@ var postgresTypeNames = map[types.Scalar]string{
 	types.Bool: "bool", types.I16: "int2", types.I32: "int4", types.I64: "int8", types.F32: "float4",
 	types.F64: "float8", types.Decimal: "numeric", types.String: "text", types.Bytes: "bytea",
 	types.Datetime: "timestamp", types.Date: "date", types.Time: "time", types.Interval: "interval",
+	types.WideDatetime: "timestamp",
 }
 
 // postgresTypeName returns the name of the type of a cast, or of its elements.

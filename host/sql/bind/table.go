@@ -34,24 +34,25 @@ func (b *Binder) StoredTable(t *ast.CreateTable) *plan.Table {
 
 // Table binds a table. Its columns keep the types that they have in retained, unless that is nil.
 func (b *Binder) Table(def *ast.CreateTable, retained *ast.CreateSchema) *plan.Table {
+	storedTypes := map[string]types.Type{}
+	if retained != nil {
+		for _, f := range plan.FieldsOf(retained.Fields) {
+			storedTypes[f.SQLName()] = f.Type.Type
+		}
+	}
 	if b.Dialect.Postgres {
-		def = b.withPostgresTypes(def)
+		def = b.withPostgresTypes(def, storedTypes)
 	}
 	for _, column := range def.Columns {
 		b.checkPrecision(column.TypeNames, column.Span)
 	}
 	t := &tableBinder{
 		table:    &plan.Table{Definition: def, Metadata: map[*plan.Column]ast.Expr{}, TimeField: -1},
-		retained: map[string]types.Type{},
+		retained: storedTypes,
 	}
 	records := &plan.Values{}
 	t.clause = b.scalarClause("a table", &scope{node: records})
 	t.intercept = t.readSource
-	if retained != nil {
-		for _, f := range plan.FieldsOf(retained.Fields) {
-			t.retained[f.SQLName()] = f.Type.Type
-		}
-	}
 	if def.Writable {
 		b.checkWritableColumns(def)
 	}
@@ -95,7 +96,7 @@ func (t *tableBinder) decodedFields() []plan.Field {
 		// A named codec can deliver a DATE as a DATETIME. The cast to the column's type takes either.
 		fields := plan.FieldsOf(t.schemaFields(codec))
 		for i, f := range fields {
-			fields[i].Type.Type = f.Type.Replace(types.Date, types.Datetime)
+			fields[i].Type.Type = f.Type.WithDatetimes()
 		}
 		return fields
 	}
@@ -129,8 +130,11 @@ func (t *tableBinder) output(column ast.TableColumn, typ plan.Type) plan.Output 
 }
 
 func (t *tableBinder) isRequired(column ast.TableColumn) bool {
-	watermark := t.table.Definition.Watermark
-	return column.NotNull || watermark != nil && strings.EqualFold(watermark.Column.Text, column.Name.Text)
+	return column.NotNull || isEventTime(t.table.Definition, column)
+}
+
+func isEventTime(table *ast.CreateTable, column ast.TableColumn) bool {
+	return table.Watermark != nil && strings.EqualFold(table.Watermark.Column.Text, column.Name.Text)
 }
 
 // storedType returns the type in which a column's values of type own are stored. A type that comes from a
@@ -202,6 +206,9 @@ func (t *tableBinder) columnValue(column ast.TableColumn) (value *plan.Expr) {
 	} else {
 		value = t.duckDBColumn(column, value)
 	}
+	if value.Is(types.WideDatetime) && isEventTime(t.table.Definition, column) {
+		value = t.Coerce(value, types.Of(types.Datetime))
+	}
 	// A table with a key checks for nulls when it applies a change.
 	if t.isRequired(column) && len(t.table.Definition.Key) == 0 {
 		value = plan.NotNull(value)
@@ -261,7 +268,8 @@ func (b *Binder) postgresColumnType(column ast.TableColumn) plan.Type {
 }
 
 // withPostgresTypes returns a copy of a table whose columns have the types of PostgreSQL's dialect.
-func (b *Binder) withPostgresTypes(def *ast.CreateTable) *ast.CreateTable {
+// retained is as in tableBinder.
+func (b *Binder) withPostgresTypes(def *ast.CreateTable, retained map[string]types.Type) *ast.CreateTable {
 	table := *def
 	table.Columns = slices.Clone(def.Columns)
 	for i, column := range table.Columns {
@@ -278,6 +286,13 @@ func (b *Binder) withPostgresTypes(def *ast.CreateTable) *ast.CreateTable {
 			b.RejectInPostgres("this precision in a table with a source", "remove it; times have microseconds")
 		}
 		table.Columns[i].Type = t.Type
+
+		// Other sources can have nanoseconds, and an event time must be in the range of the clock.
+		name := column.Name.Text
+		staysNarrow := retained[name].Has(types.Datetime) || slices.Contains(b.env.NarrowColumns, name)
+		if !isUnchecked && !staysNarrow && !isEventTime(def, column) && t.Leaf() == types.Datetime {
+			table.Columns[i].Type = t.Widened()
+		}
 	}
 	return &table
 }

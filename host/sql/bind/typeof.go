@@ -62,5 +62,5 @@ func (c *clause) typeOf(call *ast.SQLExpr) *plan.Expr {
 func differsInDuckDB(typeName string) bool { return typeName != "" && typeName != "NUMERIC" }
 
 func standsForSeveral(t types.Type) bool {
-	return t.Scalar.Integer() || t.Scalar == types.Decimal || t.Scalar == types.Datetime || t.IsTuple()
+	return t.Scalar.Integer() || t.Scalar == types.Decimal || t.Scalar.Timestamp() || t.IsTuple()
 }

@@ -23,6 +23,9 @@ const (
 	defaultCapacity  = 256
 )
 
+// interpolatingAggregates compute a time between others, which they can do only for narrow timestamps.
+var interpolatingAggregates = []string{"avg", "median", "quantile_cont", "approx_quantile", "mad"}
+
 // convertArguments moves the constants of a call to its Parameters, and applies the implicit casts. The call
 // has at least one argument. Arguments that are wrong are left for package sqlagg to reject.
 func (a aggregation) convertArguments(c *plan.Call) {
@@ -41,6 +44,9 @@ func (a aggregation) convertArguments(c *plan.Call) {
 	c.Args, c.Parameters = c.Args[:arity:arity], c.Args[arity:]
 	for i, x := range c.Args {
 		c.Args[i] = a.convertArgument(c.Function, x)
+		if x.Is(types.WideDatetime) && slices.Contains(interpolatingAggregates, c.Function) {
+			c.Args[i] = a.Coerce(x, datetimeType)
+		}
 	}
 
 	for i, x := range c.Parameters {

@@ -23,7 +23,7 @@ var sqlTerms = map[string]string{
 	"I8": "TINYINT", "I16": "SMALLINT", "I32": "INTEGER", "I64": "BIGINT",
 	"U8": "UTINYINT", "U16": "USMALLINT", "U32": "UINTEGER", "U64": "UBIGINT",
 	"F32": "REAL", "F64": "DOUBLE", "BOOL": "BOOLEAN", "STRING": "VARCHAR", "BYTES": "BLOB", "DATETIME": "TIMESTAMP",
-	"VEC": "LIST", "an ARRAY or VEC": "a list",
+	"WIDE_DATETIME": "TIMESTAMP", "VEC": "LIST", "an ARRAY or VEC": "a list",
 }
 
 var nsplTerm = regexp.MustCompile(`an ARRAY or VEC|\w+`)
@@ -60,7 +60,7 @@ func TypeName(t plan.Type) string {
 
 // conversionHint returns the remedy for a mismatch of two types.
 func conversionHint(x, y plan.Type) string {
-	if x.Scalar == types.Datetime && isNumberType(y) || isNumberType(x) && y.Scalar == types.Datetime {
+	if x.Scalar.Timestamp() && isNumberType(y) || isNumberType(x) && y.Scalar.Timestamp() {
 		return epochHint
 	}
 	return castHint

@@ -33,6 +33,9 @@ func (b *Builder) PostgresCast(x *plan.Expr, to plan.Type, length int, assigned 
 		return b.pgCastVector(b.pgInfer(x, to), to)
 	}
 	x = b.pgFitCatalogType(b.pgCast(x, to), pgTypeOf(x.Type), assigned)
+	if assigned || to.Has(types.WideDatetime) {
+		x = b.withWidth(x, to.Type)
+	}
 	switch {
 	case length > 0 && target == "bpchar":
 		fitted := b.PostgresCast(x, pgTypes["text"], length, assigned)
@@ -57,7 +60,7 @@ func (b *Builder) checkAssignable(x *plan.Expr, to plan.Type) {
 
 // PostgresPrecision rounds a result of PostgresCast if its type was written like timestamp(3).
 func (b *Builder) PostgresPrecision(x *plan.Expr, spelling ast.TypeSpelling) *plan.Expr {
-	if !spelling.HasLength || spelling.Length >= microsecondDigits || !x.Type.Has(types.Datetime, types.Time) ||
+	if !spelling.HasLength || spelling.Length >= microsecondDigits || !x.Type.Narrowed().Has(types.Datetime, types.Time) ||
 		pgTypeOf(x.Type) == pgRecord {
 		return x
 	}
@@ -78,8 +81,10 @@ func (b *Builder) pgCoerce(x *plan.Expr, to pgType) *plan.Expr {
 }
 
 // pgCast converts x. If to is a padded numeric, the result has a scale that loses no digits of x.
+// A timestamp gets the width that its value needs, whichever to has.
 func (b *Builder) pgCast(x *plan.Expr, to plan.Type) *plan.Expr {
 	x = b.pgInfer(x, to)
+	to = asWideAs(to, x)
 	from, target := pgTypeOf(x.Type), pgTypeOf(to)
 	bare := to.Logical == plan.PaddedNumeric
 	switch {
@@ -129,7 +134,9 @@ func (b *Builder) pgCast(x *plan.Expr, to plan.Type) *plan.Expr {
 		return b.Cast(x, to)
 	case from.isMoment() && target == "timestamptz": // moments convert by way of the session's local time
 		return b.pgInstant(b.pgLocal(x))
-	case from.isMoment() && target.isMoment(), x.Is(types.Datetime) && target == "time":
+	case from.isMoment() && target == "timestamp":
+		return b.pgLocal(x)
+	case from.isMoment() && target == "date", isTimestamp(x) && target == "time":
 		return b.Cast(b.pgLocal(x), to)
 	}
 	b.RejectInPostgres(fmt.Sprintf("a cast from %s to %s", from, target), "")
@@ -143,6 +150,9 @@ func (b *Builder) pgInfer(x *plan.Expr, to plan.Type) *plan.Expr {
 	}
 	if to.Logical.IsAlias() { // clients send the name
 		to = pgType(strings.Replace(string(pgTypeOf(to)), string(to.Refinement()), "text", 1)).representation()
+	}
+	if b.Dialect.WideTimestamps() {
+		to = widened(to)
 	}
 	if p := &b.env.AdHoc.Parameters[x.Int]; p.Type.Scalar == types.Invalid {
 		p.Type = withParameterScale(to.Type)
@@ -172,7 +182,7 @@ func (b *Builder) PostgresParameter(number int) *plan.Expr {
 		return b.pgInfer(x, plan.Type{Type: p.Fallback})
 	case x.Type.Leaf() == types.Decimal:
 		return withLogical(x, plan.PaddedNumeric)
-	case refined.Scalar != x.Type.Leaf():
+	case refined.Scalar != x.Type.Narrowed().Leaf():
 		return x
 	case refined.Scalar == types.String: // the argument need not be valid or canonical
 		return b.pgEach(x, func(x *plan.Expr) *plan.Expr { return b.pgInput(x, refined) })
@@ -231,6 +241,8 @@ func (b *Builder) pgInput(text *plan.Expr, to plan.Type) *plan.Expr {
 		return b.Fold(b.SafeCall("hex_decode", normal))
 	case bare:
 		return b.pgBareNumeric(normal, RoundNoise)
+	case b.Dialect.WideTimestamps() && (normal.Op != plan.OpLiteral || isOutOfRange(normal, types.Datetime)):
+		to = widened(to)
 	}
 	return b.Cast(normal, to)
 }
@@ -295,7 +307,7 @@ func (b *Builder) pgText(x *plan.Expr) *plan.Expr {
 		})
 	case t == "interval" && b.Dialect.ISOIntervals:
 		return b.pgFormat(x, "iso interval")
-	case t.isFloat(), t == "timestamptz", t == "interval":
+	case t.isFloat(), t == "timestamptz", t == "interval", x.Is(types.WideDatetime):
 		return b.pgFormat(x, string(t))
 	case t == "bytea":
 		return b.Operator("||", plan.String(`\x`), b.SafeCall("hex_encode", x))
@@ -322,10 +334,13 @@ func (b *Builder) pgJoin(opening, separator, closing string, list *plan.Expr, te
 
 // pgLocal returns a date, timestamp or timestamptz as a timestamp in the session's zone.
 func (b *Builder) pgLocal(x *plan.Expr) *plan.Expr {
-	if pgTypeOf(x.Type) != "timestamptz" || b.Dialect.Zone == "" {
-		return b.Cast(x, pgTypes["timestamp"])
+	switch {
+	case pgTypeOf(x.Type) == "timestamptz" && b.Dialect.Zone != "":
+		return b.Fold(b.toLocal(withLogical(x, plan.Instant), plan.String(b.Dialect.Zone)))
+	case b.needsWidth(x):
+		return b.Cast(x, widened(pgTypes["timestamp"]))
 	}
-	return b.Fold(b.toLocal(withLogical(x, plan.Instant), plan.String(b.Dialect.Zone)))
+	return b.Cast(x, pgTypes["timestamp"])
 }
 
 // pgInstant returns the timestamptz for a timestamp in the session's zone.

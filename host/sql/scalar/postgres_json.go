@@ -146,8 +146,8 @@ func (b *Builder) pgToJSON(x *plan.Expr) *plan.Expr {
 		return b.fullText(x)
 	case t.isJSON(), t.isNumber(), t == "bool":
 		return b.plainText(x)
-	case t == "timestamptz":
-		content = b.pgFormat(x, "json timestamptz")
+	case t == "timestamptz", x.Is(types.WideDatetime):
+		content = b.pgFormat(x, "json "+string(t))
 	case t == "timestamp":
 		content = b.Function("replace", b.pgText(x), plan.String(" "), plan.String("T"))
 	default:
@@ -163,7 +163,7 @@ func (b *Builder) pgJSONValue(x *plan.Expr) *plan.Expr {
 
 // pgJSONMember returns `"key" : value`. A row fails if the key is null.
 func (b *Builder) pgJSONMember(key, value *plan.Expr) *plan.Expr {
-	if t := pgTypeOf(key.Type); t.isJSON() || isChar(key) || key.Type.IsNested() || key.Is(types.Datetime) {
+	if t := pgTypeOf(key.Type); t.isJSON() || isChar(key) || key.Type.IsNested() || isTimestamp(key) {
 		b.RejectInPostgres("a JSON key of type "+string(t), "cast it to text")
 	}
 	name := b.Call("not_null", b.pgFormat(b.pgText(key), "json string"))

@@ -114,7 +114,7 @@ func (b *Builder) PostgresOperator(op string, args ...*plan.Expr) *plan.Expr {
 			args[0], args[1] = b.withWholeDigits(args[0]), b.withWholeDigits(args[1])
 		}
 		for i, x := range args { // beside a timestamp, a time counts as an interval
-			if other := args[1-i]; x.Is(types.Time) && (other.Is(types.Datetime) || other.Is(types.Date) && op == "-") {
+			if other := args[1-i]; x.Is(types.Time) && (isTimestamp(other) || other.Is(types.Date) && op == "-") {
 				args[i] = b.pgCoerce(x, "interval")
 			}
 		}

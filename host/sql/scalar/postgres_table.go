@@ -160,7 +160,7 @@ func (b *Builder) PostgresFunction(name string, args ...*plan.Expr) *plan.Expr {
 		}
 	}
 	result := o.build(b, slices.Clone(args))
-	switch to := o.result.representation(); {
+	switch to := asWideAs(o.result.representation(), result); {
 	case o.result == "":
 	case o.result == "numeric":
 		result = paddedLike(b.pgCast(result, to), args...)

@@ -22,12 +22,12 @@ func init() {
 		{"+(int4, date) date", asOperator("+")},
 		{"-(date, int4) date", asOperator("-")},
 		{"-(date, date) int4", asOperator("-")},
-		{"+(date, time) timestamp", asOperator("+")},
-		{"+(time, date) timestamp", asOperator("+")},
+		{"+(date, time) timestamp", pgAddTime},
+		{"+(time, date) timestamp", swapped(pgAddTime)},
 		{"+(T, interval) for date time timestamp timestamptz interval", pgAddInterval},
 		{"+(interval, T) for date time timestamp timestamptz", swapped(pgAddInterval)},
 		{"-(T, interval) for date time timestamp timestamptz interval", pgSubtractInterval},
-		{"-(T, T) interval" + timestamps + " time", asOperator("-")},
+		{"-(T, T) interval" + timestamps + " time", pgSubtractTimes},
 		{"-(interval) interval", asOperator("negate")},
 		{"*(interval, float8) interval", asOperator("*")},
 		{"*(float8, interval) interval", asOperator("*")},
@@ -68,9 +68,40 @@ func pgNowAs(t pgType) buildFunc {
 	return func(b *Builder, _ []*plan.Expr) *plan.Expr { return b.pgCoerce(b.Function("now"), t) }
 }
 
+func pgAddTime(b *Builder, args []*plan.Expr) *plan.Expr {
+	if b.needsWidth(args[0]) {
+		return b.Call("sql_add_interval", b.pgLocal(args[0]), args[1])
+	}
+	return b.Operator("+", args...)
+}
+
+// pgSubtractTimes leaves the clock narrow, so that compareAge recognizes it.
+func pgSubtractTimes(b *Builder, args []*plan.Expr) *plan.Expr {
+	if slices.ContainsFunc(args, isWide) && !slices.ContainsFunc(args, isClock) {
+		args = b.Unify(args...)
+	}
+	return b.Operator("-", args...)
+}
+
+// widenedAddend widens a date or timestamp if adding an interval could well leave the narrow range.
+func (b *Builder) widenedAddend(t, interval *plan.Expr) *plan.Expr {
+	const centuryDays = 36500
+	v, _ := ConstantInterval(interval)
+	days, _ := v.Length()
+	mayLeave := t.Op == plan.OpLiteral || max(days, -days) > centuryDays
+	if hasDate(t) && (b.needsWidth(t) || mayLeave && b.Dialect.WideTimestamps()) {
+		if t.Is(types.Date) {
+			t = b.pgLocal(t)
+		}
+		return b.withWidth(t, t.Type.Widened())
+	}
+	return t
+}
+
 // pgAddInterval adds the months and then the days to a timestamptz in the calendar of the session's
 // zone, and the rest as elapsed time.
 func pgAddInterval(b *Builder, args []*plan.Expr) *plan.Expr {
+	args[0] = b.widenedAddend(args[0], args[1])
 	if pgTypeOf(args[0].Type) != "timestamptz" || b.Dialect.Zone == "" {
 		return b.Operator("+", args...)
 	}
@@ -108,21 +139,38 @@ var pgParts = map[types.Scalar]string{
 	types.Time: clockUnits + " epoch", types.Interval: calendarUnits + " " + clockUnits + " epoch",
 }
 
+// growingParts are those that PostgreSQL makes infinite for an infinite time. The others are null.
+var growingParts = []sqltime.Part{
+	sqltime.Year, sqltime.ISOYear, sqltime.Decade, sqltime.Century, sqltime.Millennium, sqltime.Epoch,
+}
+
 // zoneParts has the unit of each part of a zone's offset, in microseconds.
 var zoneParts = map[string]int64{"timezone": 1e6, "timezone_minute": 60e6, "timezone_hour": 3600e6}
 
 // pgExtract returns a numeric, which has decimal places down to microseconds.
 func pgExtract(b *Builder, args []*plan.Expr) *plan.Expr {
 	t := args[1]
-	if divisor := zoneParts[strings.ToLower(args[0].Text)]; divisor != 0 && pgTypeOf(t.Type) == "timestamptz" {
+	if isWide(t) && !isGrowingPart(args[0]) {
+		return b.let(plan.OnlyIf(b.isFinite(t), t), func(t *plan.Expr) *plan.Expr { return b.pgPart(args[0], t) })
+	}
+	return b.pgPart(args[0], t)
+}
+
+func isGrowingPart(name *plan.Expr) bool {
+	return slices.Contains(growingParts, sqltime.FindPart([]byte(name.Text)))
+}
+
+// pgPart is pgExtract for a finite time. It fails for an infinite one, since no numeric is infinite.
+func (b *Builder) pgPart(name, t *plan.Expr) *plan.Expr {
+	if divisor := zoneParts[strings.ToLower(name.Text)]; divisor != 0 && pgTypeOf(t.Type) == "timestamptz" {
 		offset := b.Operator("-", b.Function("epoch_us", b.pgLocal(t)), b.Function("epoch_us", t))
 		if divisor == 60e6 {
 			offset = b.Operator("%", offset, plan.Integer(3600e6))
 		}
 		return b.pgCoerce(b.Operator("//", offset, plan.Integer(divisor)), "numeric")
 	}
-	part := sqltime.FindPart([]byte(b.pgOption(args[0], pgParts[t.Type.Scalar])))
-	if t.Is(types.Datetime) && part != sqltime.Epoch {
+	part := sqltime.FindPart([]byte(b.pgOption(name, pgParts[t.Type.Narrowed().Scalar])))
+	if isTimestamp(t) && part != sqltime.Epoch {
 		t = b.pgLocal(t)
 	}
 	var count *plan.Expr
@@ -150,6 +198,9 @@ func pgDatePart(b *Builder, args []*plan.Expr) *plan.Expr {
 	if args[1].Is(types.Date) {
 		args[1] = b.pgLocal(args[1])
 	}
+	if isWide(args[1]) && isGrowingPart(args[0]) {
+		return b.pgGrowingPart(args[0], args[1])
+	}
 	return b.let(pgExtract(b, args), func(exact *plan.Expr) *plan.Expr {
 		if exact.Type.Scale == 0 || b.pgOption(args[0], pgParts[types.Datetime]) == "epoch" {
 			return b.pgCoerce(exact, "float8")
@@ -159,14 +210,24 @@ func pgDatePart(b *Builder, args []*plan.Expr) *plan.Expr {
 	})
 }
 
+// pgGrowingPart is pgDatePart for one of the growingParts of a wide timestamp.
+func (b *Builder) pgGrowingPart(name, t *plan.Expr) *plan.Expr {
+	finite := b.pgCoerce(b.pgPart(name, t), "float8")
+	if strings.EqualFold(name.Text, "epoch") { // PostgreSQL rounds the microseconds before it divides
+		finite = b.Operator("/", b.pgCoerce(b.Function("epoch_us", t), "float8"), floatLiteral(1e6, types.F64))
+	}
+	infinite := b.Cast(b.plainText(t), plan.TypeOf(types.F64))
+	return plan.Case(b.isFinite(t), finite, infinite)
+}
+
 func pgTruncate(b *Builder, args []*plan.Expr) *plan.Expr {
 	t, units := args[1], "day days month months quarter year years decade century millennium "+clockUnits
-	if t.Is(types.Datetime) {
+	if isTimestamp(t) {
 		units += " week"
 	}
 	unit := plan.String(b.pgOption(args[0], units))
 	switch {
-	case t.Is(types.Datetime) && (unit.Text == "century" || unit.Text == "millennium"): // those start with a year 1
+	case isTimestamp(t) && (unit.Text == "century" || unit.Text == "millennium"): // those start with a year 1
 		year := intervalLiteral(temporal.Interval{Months: 12})
 		first := b.Operator("+", b.Function("date_trunc", unit, b.Operator("-", b.pgLocal(t), year)), year)
 		return b.pgCoerce(first, pgTypeOf(t.Type))
@@ -177,7 +238,7 @@ func pgTruncate(b *Builder, args []*plan.Expr) *plan.Expr {
 	}
 
 	// Below a day, the result keeps the offset of t, also in the hour that repeats.
-	return b.withOperand(t, func(t *plan.Expr) *plan.Expr {
+	return b.unlessInfinite(t, func(t *plan.Expr) *plan.Expr {
 		local := b.pgLocal(t)
 		return b.Operator("-", t, b.Operator("-", local, b.Function("date_trunc", unit, local)))
 	})
@@ -207,6 +268,9 @@ func pgAtTimeZone(b *Builder, args []*plan.Expr) *plan.Expr {
 // pgAge subtracts the fields of two local times. Their instants decide the sign, which in a repeated
 // hour can be another.
 func pgAge(b *Builder, args []*plan.Expr) *plan.Expr {
+	if slices.ContainsFunc(args, isWide) {
+		args = b.Unify(args...)
+	}
 	x, y := b.pgLocal(args[0]), b.pgLocal(args[1])
 	reversed := b.Operator("!=", b.Operator("<", args...), b.Operator("<", x, y))
 	return b.pgFailIf(reversed, "age is not supported within the hour that a zone repeats", b.Function("age", x, y))
@@ -216,9 +280,7 @@ func pgAgeToday(b *Builder, args []*plan.Expr) *plan.Expr {
 	return b.PostgresFunction("age", b.pgCoerce(b.PostgresFunction("current_date"), pgTypeOf(args[0].Type)), args[0])
 }
 
-func pgIsFinite(_ *Builder, args []*plan.Expr) *plan.Expr {
-	return plan.OnlyIf(plan.IsNotNull(args[0]), plan.Bool(true))
-}
+func pgIsFinite(b *Builder, args []*plan.Expr) *plan.Expr { return b.isFinite(args[0]) }
 
 func pgJustify(unit string) buildFunc {
 	return func(b *Builder, args []*plan.Expr) *plan.Expr {
@@ -230,7 +292,11 @@ func pgJustify(unit string) buildFunc {
 func pgFromEpoch(b *Builder, args []*plan.Expr) *plan.Expr {
 	const year2000 = 946_684_800
 	distance := b.Operator("*", b.Operator("-", args[0], plan.Integer(year2000)), plan.Integer(1e6))
-	return b.Function("make_timestamptz", b.Operator("+", b.pgCoerce(distance, "int8"), plan.Integer(year2000*1e6)))
+	micros := b.Operator("+", b.pgCoerce(distance, "int8"), plan.Integer(year2000*1e6))
+	if b.Dialect.WideTimestamps() {
+		return b.Call("sql_wide_from_micros", micros)
+	}
+	return b.Function("make_timestamptz", micros)
 }
 
 // pgFromFields joins numbers with separators, and reads that text, which validates them.
@@ -280,15 +346,15 @@ func pgMakeInterval(b *Builder, args []*plan.Expr) *plan.Expr {
 func (b *Builder) pgRoundTime(x *plan.Expr, places int) *plan.Expr {
 	const year2000 = 946_684_800e6
 	unit := int64(math.Pow10(microsecondDigits - places))
-	return b.withOperand(x, func(x *plan.Expr) *plan.Expr {
+	return b.unlessInfinite(x, func(x *plan.Expr) *plan.Expr {
 		micros := b.Function("epoch_us", x)
-		if x.Is(types.Datetime) {
+		if isTimestamp(x) {
 			micros = b.Operator("-", micros, plan.Integer(year2000))
 		}
 		half := plan.Case(b.Operator("<", micros, plan.Integer(0)), plan.Integer(-unit/2), plan.Integer(unit/2))
 		shift := b.Operator("-", half, b.Operator("%", b.Operator("+", micros, half), plan.Integer(unit)))
 		rounded := withLogical(b.Operator("+", x, b.Function("to_microseconds", shift)), x.Type.Logical)
-		if x.Is(types.Datetime) {
+		if isTimestamp(x) {
 			return rounded
 		}
 		wraps := b.Operator(">=", micros, plan.Integer(temporal.MicrosPerDay-unit/2))

@@ -59,7 +59,7 @@ var pgScalars = map[types.Scalar]pgType{
 	types.Bool: "bool", types.I8: "int2", types.U8: "int2", types.I16: "int2", types.U16: "int4", types.I32: "int4",
 	types.U32: "int8", types.I64: "int8", types.U64: "numeric", types.Decimal: "numeric", types.F32: "float4",
 	types.F64: "float8", types.String: "text", types.Bytes: "bytea", types.Date: "date", types.Time: "time",
-	types.Interval: "interval", types.Datetime: "timestamptz",
+	types.Interval: "interval", types.Datetime: "timestamptz", types.WideDatetime: "timestamptz",
 }
 
 // Each of these types converts implicitly to the later ones in its list. The last is preferred.
@@ -170,7 +170,7 @@ func (b *Builder) PostgresType(t plan.Type, names []string, spelling ast.TypeSpe
 		return pgTypes["bpchar"]
 	case spelling.Name != "":
 		b.RejectInPostgres("the type "+spelling.Name, "use text, varchar(n), bigint or a plain interval")
-	case spelling.HasLength && (t.Scalar == types.Datetime || t.Scalar == types.Time): // PostgresPrecision rounds
+	case spelling.HasLength && (t.Scalar.Timestamp() || t.Scalar == types.Time): // PostgresPrecision rounds
 	case spelling.HasLength && t.Scalar != types.String && spelling.Length < microsecondDigits,
 		spelling.HasLength && spelling.Length == 0, strings.HasPrefix(names[0], "TIMESTAMP_"):
 		b.RejectInPostgres("this length or precision", "remove it; times have microseconds")
@@ -256,6 +256,11 @@ func (b *Builder) PostgresUnify(values ...*plan.Expr) []*plan.Expr {
 			converted[i] = b.withWholeDigits(converted[i])
 		}
 		converted[i] = withBounds(converted[i], bounds)
+	}
+	if slices.ContainsFunc(converted, isWide) {
+		for i, x := range converted {
+			converted[i] = b.withWidth(x, x.Type.Widened())
+		}
 	}
 	if common.element() != "numeric" {
 		return converted

@@ -143,7 +143,7 @@ func (b *Builder) nsplArguments(f *expr.Function, args []*plan.Expr) []*plan.Exp
 	if len(args) > 1 && f.At(1).LikeFirst {
 		args = b.Unify(args...)
 	}
-	if f.Name == "key_bucket" && args[0].Is(types.Date) { // the bucket must be the one that NSPL computes
+	if f.Name == "key_bucket" && hasDate(args[0]) { // the bucket must be the one that NSPL computes
 		args[0] = b.Coerce(args[0], datetimeType)
 	}
 	for i, arg := range args {

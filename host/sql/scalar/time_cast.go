@@ -23,6 +23,8 @@ var timeHints = map[types.Scalar]string{
 	types.Date:     "write a date of the years 1 to 9999 as '2026-03-01'",
 	types.Time:     "write a time of day as '09:30' or '09:30:15.25'",
 	types.Interval: "write INTERVAL '90' MINUTE, INTERVAL '1 hour 30 minutes' or INTERVAL '1 day 02:30:00'",
+
+	types.WideDatetime: "write a time of the years 1 to 9999 as '2026-03-01 09:00:00', or 'infinity'",
 }
 
 // castTime converts from or to a time. It returns nil for other conversions.
@@ -30,8 +32,11 @@ func (b *Builder) castTime(x *plan.Expr, to plan.Type, try bool) *plan.Expr {
 	switch {
 	case x.Is(types.String) && x.Type.Logical != plan.UUID && timeHints[to.Scalar] != "":
 		return b.parseTime(x, to, try && !isOutOfRange(x, to.Scalar))
-	case x.Is(types.Datetime) && isVarchar(to):
+	case isTimestamp(x) && isVarchar(to):
 		return b.SafeCall("sql_timestamp_text", x, plan.String(ifInstant(x, "+00")))
+	case x.Is(types.WideDatetime) && (to.Scalar == types.Datetime || to.Scalar == types.Date || to.Scalar == types.Time),
+		to.Scalar == types.WideDatetime && (x.Is(types.Datetime) || x.Is(types.Date)):
+		return castWide(x, to, try)
 	case x.Is(types.Date) && to.Scalar == types.Datetime:
 		// A valid date that exceeds TIMESTAMP is reported, unless it stems from a TRY_CAST itself.
 		return conversion(x, to, try && x.Op == plan.OpTryCast)
@@ -61,13 +66,15 @@ func ifInstant(x *plan.Expr, text string) string {
 
 // parseTime converts a text to one of the four types.
 func (b *Builder) parseTime(x *plan.Expr, to plan.Type, try bool) *plan.Expr {
-	if b.Dialect.OtherDateOrder && (to.Scalar == types.Date || to.Scalar == types.Datetime) {
+	if b.Dialect.OtherDateOrder && (to.Scalar == types.Date || to.Scalar.Timestamp()) {
 		x = b.requireLeadingYear(x)
 	}
 	name := "timestamptz"
 	switch {
 	case to.Scalar == types.Interval:
 		name = "interval"
+	case to.Scalar == types.WideDatetime && !b.Dialect.Postgres: // a TIMESTAMP ignores an offset in the text
+		return castWide(b.parseTime(x, narrowed(to), try), to, try)
 	case to.Scalar != types.Datetime:
 		return conversion(x, to, try)
 	case to.Logical == plan.LocalTime:
@@ -112,6 +119,8 @@ func isOutOfRange(x *plan.Expr, to types.Scalar) bool {
 	_, fits := sqltime.ToDate(t)
 	if to == types.Datetime {
 		_, fits = sqltime.ToDatetime(t)
+	} else if to == types.WideDatetime {
+		_, fits = sqltime.ToTimestamp(t)
 	}
 	return err == nil && !fits
 }
@@ -145,6 +154,9 @@ func dateLiteral(d temporal.Date) *plan.Expr {
 func foldedTime(values arrow.Array, t plan.Type) *plan.Expr {
 	switch values := values.(type) {
 	case *array.Timestamp:
+		if t.Scalar == types.WideDatetime {
+			return wideLiteral(temporal.Timestamp(values.Value(0)), t)
+		}
 		return timestampLiteral(int64(values.Value(0)), t)
 	case *array.Date32:
 		return dateLiteral(temporal.Date(values.Value(0)))

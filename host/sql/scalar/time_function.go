@@ -58,11 +58,11 @@ func unitsBetween(kernel string) buildFunc {
 			times = []*plan.Expr{b.dated(times[0]), b.dated(times[1])}
 		}
 		name := kernel
-		if times[0].Is(types.Datetime) && times[0].Type.Logical != plan.LocalTime {
+		if isTimestamp(times[0]) && times[0].Type.Logical != plan.LocalTime {
 			name += "_tz"
 		}
 		e := b.Call(name, args[0], times[0], times[1])
-		e.Fallible = b.constantUnit(args[0], times[0]) == sqltime.NoPart
+		e.Fallible = b.constantUnit(args[0], times[0]) == sqltime.NoPart || slices.ContainsFunc(times, isWide)
 		return e
 	}
 }
@@ -71,7 +71,7 @@ func age(b *Builder, args []*plan.Expr) *plan.Expr {
 	if len(args) == 1 {
 		args = []*plan.Expr{b.Function("today"), args[0]}
 	}
-	return b.SafeCall("sql_age", b.dated(args[0]), b.dated(args[1]))
+	return b.finiteCall("sql_age", b.dated(args[0]), b.dated(args[1]))
 }
 
 // rejectUnitAfterTime explains a call such as date_trunc(ts, 'day'), which other dialects accept.
@@ -97,7 +97,7 @@ func dateTrunc(b *Builder, args []*plan.Expr) *plan.Expr {
 }
 
 func lastDay(b *Builder, args []*plan.Expr) *plan.Expr {
-	return b.SafeCall("sql_last_day", b.dated(args[0]))
+	return b.finiteCall("sql_last_day", b.dated(args[0]))
 }
 
 func timeBucket(b *Builder, args []*plan.Expr) *plan.Expr {

@@ -20,7 +20,7 @@ var intervalType = types.Of(types.Interval)
 func isTemporal(x *plan.Expr) bool { return x.Is(types.Datetime) || x.Type.Scalar.Temporal() }
 
 // hasDate reports whether x is a DATE or TIMESTAMP.
-func hasDate(x *plan.Expr) bool { return x.Is(types.Datetime) || x.Is(types.Date) }
+func hasDate(x *plan.Expr) bool { return isTimestamp(x) || x.Is(types.Date) }
 
 // timeOperator applies an operator to times. It returns nil if the general rules apply.
 func (b *Builder) timeOperator(op string, args []*plan.Expr) *plan.Expr {
@@ -75,7 +75,7 @@ func (b *Builder) timeArithmetic(op string, x, y *plan.Expr) *plan.Expr {
 	case x.Is(types.Date) && y.Is(types.Date):
 		return b.SafeCall("sql_date_diff", plan.String("day"), y, x)
 	case (hasDate(x) || isUntyped(x)) && (hasDate(y) || isUntyped(y)), x.Is(types.Time) && y.Is(types.Time):
-		return b.SafeCall("sql_subtract_times", b.temporal(x), b.temporal(y))
+		return b.finiteCall("sql_subtract_times", b.temporal(x), b.temporal(y))
 	}
 	return nil
 }
@@ -115,7 +115,7 @@ func (b *Builder) dated(x *plan.Expr) *plan.Expr {
 
 // derivedTime marks a timestamp as a local time or an instant, like the value that it is computed from.
 func derivedTime(result, from *plan.Expr) *plan.Expr {
-	if result.Is(types.Datetime) && from.Is(types.Date) {
+	if isTimestamp(result) && from.Is(types.Date) {
 		return withLogical(result, plan.LocalTime)
 	}
 	return withLogical(result, from.Type.Logical)

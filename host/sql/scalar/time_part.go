@@ -117,11 +117,11 @@ func (b *Builder) extractPart(part sqltime.Part, t *plan.Expr) *plan.Expr {
 	case t.Is(types.Time) && !part.InTime(), t.Is(types.Interval) && !part.InInterval():
 		b.Fail(fault.SQLType, TypeName(t.Type)+" has no part "+name.Text, "add it to a date first")
 	case part == sqltime.Epoch, part == sqltime.Julian:
-		return b.SafeCall("sql_date_part", name, t)
+		return b.finiteCall("sql_date_part", name, t)
 	case part >= sqltime.Second && part <= sqltime.Year && part != sqltime.Week && isNarrowTimestamp(t):
 		return b.SafeCall("date_part", name, t)
 	}
-	return b.SafeCall("sql_extract", name, t)
+	return b.finiteCall("sql_extract", name, t)
 }
 
 func dateParts(b *Builder, args []*plan.Expr) *plan.Expr {
@@ -148,7 +148,7 @@ func (b *Builder) constantTexts(list *plan.Expr) (texts []string) {
 
 func epochIn(unit string) buildFunc {
 	return func(b *Builder, args []*plan.Expr) *plan.Expr {
-		return b.SafeCall("sql_epoch", plan.String(unit), b.temporal(args[0]))
+		return b.finiteCall("sql_epoch", plan.String(unit), b.temporal(args[0]))
 	}
 }
 

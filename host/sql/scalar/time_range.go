@@ -14,7 +14,7 @@ import (
 	"github.com/nervix-go/nervix/host/sql/plan"
 )
 
-// A TIMESTAMP column holds only the years 1678 to 2261, but a DATE or a constant can lie outside them. The
+// A DATETIME holds only the years 1678 to 2261, but a DATE or a constant can lie outside them. The
 // kernels for times pass such distant values to each other, and this file makes them comparable.
 
 // isNarrowTimestamp reports whether x is a TIMESTAMP that is computed from no DATE and is no constant.
@@ -63,8 +63,17 @@ func (b *Builder) rejectDistantConstant(e *plan.Expr) {
 // being out of range.
 func (b *Builder) comparableTimes(args []*plan.Expr) []*plan.Expr {
 	isOther := func(x *plan.Expr) bool { return !hasDate(x) && !isStringLiteral(x) && !isNull(x) }
-	if slices.ContainsFunc(args, isOther) || !slices.ContainsFunc(args, func(x *plan.Expr) bool { return x.Is(types.Datetime) }) {
+	if slices.ContainsFunc(args, isOther) || !slices.ContainsFunc(args, isTimestamp) {
 		return args
+	}
+	if comparesWide(args) {
+		return b.Unify(args...)
+	}
+	args = slices.Clone(args)
+	for i, x := range args {
+		if isWide(x) {
+			args[i] = b.Fold(derivedTime(b.SafeCall("sql_saturate", x), x))
+		}
 	}
 	// Comparing dates with constant midnights as dates leaves the columns unconverted.
 	if !slices.ContainsFunc(args, func(x *plan.Expr) bool { return !x.Is(types.Date) && !isMidnightLiteral(x) }) {
@@ -79,12 +88,16 @@ func (b *Builder) comparableTimes(args []*plan.Expr) []*plan.Expr {
 	}
 	for i, x := range args {
 		x = saturateConstants(x)
-		if !isNarrowTimestamp(x) {
+		if !isNarrowTimestamp(x) && !isSaturatedWide(x) {
 			x = b.Fold(derivedTime(b.SafeCall("sql_saturate", x), x))
 		}
 		args[i] = x
 	}
 	return args
+}
+
+func isSaturatedWide(x *plan.Expr) bool {
+	return x.Op == plan.OpCall && x.Text == "sql_saturate" && isWide(x.Args[0])
 }
 
 func isMidnightLiteral(x *plan.Expr) bool {

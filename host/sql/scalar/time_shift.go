@@ -29,7 +29,8 @@ func constantShift(e *plan.Expr) (ns int64, ok bool) {
 	case e.Op == plan.OpShift:
 		return e.Int, true
 	case e.Op == plan.OpCast:
-		return 0, e.Is(types.Datetime) && hasDate(e.Args[0])
+		// Widening a narrow timestamp drops its nanoseconds.
+		return 0, e.Is(types.Datetime) && hasDate(e.Args[0]) || e.Is(types.WideDatetime) && e.Args[0].Is(types.Date)
 	case e.Op != plan.OpCall:
 		return 0, false
 	case e.Text == "sql_add_interval":

@@ -21,8 +21,9 @@ func (b *Builder) Coerce(x *plan.Expr, to types.Type) *plan.Expr {
 	case !b.coerces(x, to):
 		b.Fail(fault.SQLType, "expected "+TypeName(target)+", found "+TypeName(x.Type), conversionHint(x.Type, target))
 	}
-	// A date becomes a wall-clock time.
-	if to.Scalar == types.Datetime && x.Type.Logical != plan.Untyped {
+	if isWide(x) {
+		target.Logical = x.Type.Logical
+	} else if to.Scalar == types.Datetime && x.Type.Logical != plan.Untyped { // a date becomes a wall-clock time
 		target.Logical = plan.LocalTime
 	}
 	return b.Cast(x, target)
@@ -31,7 +32,7 @@ func (b *Builder) Coerce(x *plan.Expr, to types.Type) *plan.Expr {
 // coerces reports whether x converts implicitly to a type.
 func (b *Builder) coerces(x *plan.Expr, to types.Type) bool {
 	switch {
-	case x.Type.Equal(to), isNull(x), isStringLiteral(x), expr.ConvertsList(x.Type.Type, to):
+	case x.Type.Equal(to), x.Type.Narrowed().Equal(to), isNull(x), isStringLiteral(x), expr.ConvertsList(x.Type.Type, to):
 		return true
 	case isNumber(x) && to.Scalar.Float(), x.Type.Scalar.Integer() && to.Scalar.Integer():
 		return true
@@ -130,6 +131,10 @@ func (b *Builder) CommonType(x, y plan.Type) (_ plan.Type, ok bool) {
 	}
 	if t, ok := b.commonNestedType(x, y); ok {
 		return t, true
+	}
+	if x.Scalar == types.WideDatetime || y.Scalar == types.WideDatetime {
+		t, ok := b.CommonType(narrowed(x), narrowed(y))
+		return widened(t), ok
 	}
 	if t, ok := commonTimeType(x, y); ok {
 		return t, true

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/temporal"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/sql/plan"
@@ -94,9 +95,11 @@ func (b *Builder) RangeBound(order plan.SortKey, bound plan.FrameBound) []*plan.
 	// A month before both 30 March at 23:00 and 31 March at 01:00 is the last day of February, so their
 	// limits are out of order. The days of the limits are in order.
 	reach := limit
-	if interval, _ := ConstantInterval(offset); key.Is(types.Datetime) && interval.Months != 0 {
+	if interval, _ := ConstantInterval(offset); isTimestamp(key) && interval.Months != 0 {
 		reach = b.Operator(sign, b.Function("date_trunc", b.String("day"), key), offset)
-		if sign == "+" {
+		if sign == "+" && isWide(reach) {
+			reach = b.Operator("+", reach, intervalLiteral(temporal.Interval{Days: 1}))
+		} else if sign == "+" {
 			reach = plan.Shift(reach, int64(24*time.Hour))
 		}
 	}

@@ -36,6 +36,10 @@ type Dialect struct {
 // PostgresNames reports whether names are resolved as in PostgreSQL.
 func (d Dialect) PostgresNames() bool { return d.Postgres && !d.Uncorrected }
 
+// WideTimestamps reports whether text, dates and parameters are converted to a WIDE_DATETIME. A view with
+// exact products is older than that type, and must agree with its stored plan.
+func (d Dialect) WideTimestamps() bool { return d.Postgres && !d.ExactProducts }
+
 // A Refinement names the type of a value, or of its elements, where several types of PostgreSQL
 // share a stored one: "timestamp", "json", "jsonb", "uuid", "bpchar", or a type of the catalog such as
 // "name". It is empty for text and timestamptz, and in DuckDB's dialect.

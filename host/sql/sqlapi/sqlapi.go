@@ -59,6 +59,9 @@ type Environment struct {
 	// Retained is the stored schema of a table without an ast.Layout that is compiled again, or nil. Its
 	// fields keep their types, on which stored rows and the stored plans of views depend.
 	Retained *ast.CreateSchema
+	// NarrowColumns has the names of the columns of a table that must remain a DATETIME, because their
+	// stored values are.
+	NarrowColumns []string
 	// AdHoc is set for a query that runs once. It then uses only Catalog, Dialect and Extend of the other fields.
 	AdHoc *AdHoc
 	// Extend adds the domain's user functions and hash maps to a scope.

@@ -194,7 +194,7 @@ func (g *generator) anyRows(s *stream, limit int64, needed plan.ColumnSet) *stre
 // late, because the watermark moves only after the last one. Unless keepNulls is set, rows without a time are dropped.
 func (g *generator) assumeEventTime(s *stream, time *plan.Expr, keepNulls bool) {
 	base, _ := scalar.SplitShift(time)
-	if g.adHoc == nil || base.Op != plan.OpColumn || !base.Is(types.Datetime) && !base.Is(types.Date) {
+	if g.adHoc == nil || base.Op != plan.OpColumn || !base.Type.Scalar.Timestamp() && !base.Is(types.Date) {
 		return
 	}
 	s.times[base.Column] = plan.EventTime{Exact: true}

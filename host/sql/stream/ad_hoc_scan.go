@@ -39,7 +39,7 @@ func (g *generator) storedScan(n *plan.Scan, conditions []*plan.Expr, needed pla
 		case scan.Relation.Supplied:
 			local = append(local, condition)
 		case constrains && !constraint.Redundant:
-		case !scalar.IsInfallible(condition):
+		case !scalar.IsInfallible(condition), !ownerKnowsTypes(scan.Relation.Schema, g.resolve(s, condition)):
 			local = append(local, condition)
 		case condition.ReadsNoColumn():
 			constant = append(constant, condition)
@@ -185,4 +185,11 @@ func comparedConstants(condition *plan.Expr) (x *plan.Expr, op plan.Op, values [
 	}
 	x, op, y, _ := condition.Comparison(func(_, y *plan.Expr) bool { return y.ReadsNoColumn() && !y.IsVolatile() })
 	return x, op, []*plan.Expr{y}
+}
+
+// ownerKnowsTypes reports whether the node that stores a relation can surely evaluate a condition. During a
+// rolling upgrade it may lack WIDE_DATETIME, unless the relation itself has that type.
+func ownerKnowsTypes(relation *types.Schema, condition *plan.Expr) bool {
+	isWide := func(e *plan.Expr) bool { return e.Type.Has(types.WideDatetime) }
+	return !condition.Contains(isWide) || relation.Narrowed() != relation
 }

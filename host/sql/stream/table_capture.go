@@ -79,11 +79,12 @@ func capturedTable(t *plan.Table) descriptor.CapturedTable {
 		if column.SourceTyped {
 			sent = decoded.Type.Type
 		}
+		isWide := t.Fields[i].Type.Scalar == types.WideDatetime
 		captured.Columns = append(captured.Columns, descriptor.CapturedColumn{
 			Name: cmp.Or(mirrored.CopyOf, column.Name.Text), Field: string(t.Fields[i].Name),
 			Member: string(decoded.Name), Form: valueForm(sent), List: sent.IsList(), Scale: scaleOf(sent),
 			Key: isKey, Required: !t.Fields[i].Type.Optional, DateKey: isKey && column.Date,
-			AllYears: t.Fields[i].Type.Scalar == types.Date, SourceType: mirrored.SourceType,
+			AllYears: isWide || t.Fields[i].Type.Scalar == types.Date, Infinities: isWide, SourceType: mirrored.SourceType,
 		})
 	}
 	return captured
@@ -130,5 +131,5 @@ func valueForm(t types.Type) descriptor.ValueForm {
 var scalarForms = map[types.Scalar]descriptor.ValueForm{
 	types.String: descriptor.FormText, types.Bool: descriptor.FormBool,
 	types.Bytes: descriptor.FormBytes, types.Datetime: descriptor.FormTime, types.Date: descriptor.FormTime,
-	types.Time: descriptor.FormText, types.Interval: descriptor.FormText,
+	types.Time: descriptor.FormText, types.Interval: descriptor.FormText, types.WideDatetime: descriptor.FormTime,
 }

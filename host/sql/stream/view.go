@@ -76,8 +76,8 @@ func (g *generator) checkIntervalKeys(q *plan.Query) {
 			value = computed[value.Column]
 		}
 		// Equal differences of timestamps are always spelled alike.
-		isDifference := len(value.Args) == 2 && value.Args[0].Is(types.Datetime) && value.Args[1].Is(types.Datetime) &&
-			!strings.HasSuffix(value.Text, "age")
+		isDifference := len(value.Args) == 2 && value.Args[0].Type.Scalar.Timestamp() &&
+			value.Args[1].Type.Scalar.Timestamp() && !strings.HasSuffix(value.Text, "age")
 		inKey := q.Key == nil || !g.result.Updating || slices.Contains(q.Key, i)
 		if inKey && value.Type.Has(types.Interval) && !isDifference && !value.ReadsNoColumn() {
 			g.FailAt(output.Span, fault.SQLUnsupported,

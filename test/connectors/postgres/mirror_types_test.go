@@ -59,3 +59,27 @@ CREATE TABLE by_number (id numeric PRIMARY KEY); INSERT INTO by_number VALUES ('
 	awaitCopies()
 	m.AwaitResponse("d", "SELECT n FROM total", "400000")
 }
+
+func TestMirrorOfDistantTimestampKeys(t *testing.T) {
+	t.Parallel()
+	m := newMirrored(t, `CREATE TABLE history (id int, ends timestamp, note text, seen timestamp, PRIMARY KEY (id, ends));
+INSERT INTO history VALUES (1, '2026-01-01', 'a'), (1, '9999-12-31', 'b');
+CREATE TABLE recent (at timestamptz PRIMARY KEY); INSERT INTO recent VALUES ('2026-01-01')`)
+	s := m.Serve().DialDomain("d")
+	mirror := strings.Replace(createMirror, "FROM", "INCLUDING TYPES FROM", 1)
+	m.Apply(strings.Replace(m.program(mirror+"START;"), "CREATE DOMAIN d;", "CREATE DOMAIN d DIALECT postgres;", 1))
+	m.awaitCopy("history", "TABLE history")
+	m.source.query("UPDATE history SET ends = 'infinity' WHERE note = 'b'; DELETE FROM history WHERE note = 'a'")
+	m.awaitCopy("history", "TABLE history")
+
+	// A value that the table holds reaches the target too.
+	m.source.query("UPDATE history SET seen = '0001-01-01'")
+	m.awaitCopy("history", "TABLE history")
+
+	// The target gets this key as a DATETIME, so a distant one marks the table.
+	m.awaitCopy("recent", "TABLE recent")
+	m.source.query("INSERT INTO recent VALUES ('9999-12-31'), ('2026-01-02')")
+	nodes.Eventually(t, "the table is marked", func() bool { return slices.Contains(markedTables(s), "recent") })
+	m.source.query("DELETE FROM recent WHERE at > '9000-01-01'; INSERT INTO recent VALUES ('2026-01-03')")
+	m.awaitCopy("recent", "TABLE recent")
+}

@@ -57,9 +57,9 @@ var boundaries = []struct {
 }
 
 // hasDate selects the fields that reach named codecs and guests as a DATETIME.
-func hasDate(f types.Field) bool { return f.Type.Has(types.Date) }
+func hasDate(f types.Field) bool { return f.Type.Has(types.Date, types.WideDatetime) }
 
-func hasTemporal(f types.Field) bool { return f.Type.Has(types.Date, types.Time, types.Interval) }
+func hasTemporal(f types.Field) bool { return hasDate(f) || f.Type.Has(types.Time, types.Interval) }
 
 func inlineJSON(t *testing.T, s *types.Schema, record arrow.RecordBatch) []arrow.Array {
 	plan, _ := jsoncodec.BindSchema(s)

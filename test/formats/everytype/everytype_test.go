@@ -54,6 +54,9 @@ var samples = map[types.Scalar]struct {
 		arrow.MonthDayNanoInterval{},
 		arrow.MonthDayNanoInterval{Months: 13, Days: -1, Nanoseconds: math.MaxInt64},
 	}},
+	types.WideDatetime: {json: "STRING", values: [rows]any{
+		int64(temporal.MinTimestamp), int64(temporal.MaxTimestamp), int64(temporal.Infinity),
+	}},
 	types.Array:  {json: "ARRAY", avro: "ARRAY"},
 	types.List:   {json: "ARRAY", avro: "ARRAY"},
 	types.Map:    {json: "JSON", avro: "MAP"},
@@ -86,7 +89,7 @@ func everyField(t *testing.T) (fields []types.Field) {
 		types.Member{Name: "c", Type: types.MapOf(types.ListOf(types.Of(types.F64)))})
 	all = append(all, wide, deep, types.VecOf(wide), types.ArrayOf(wide, 2), types.MapOf(wide), types.ListOf(deep),
 		types.ListOf(types.Of(types.String)), types.ListOf(types.MapOf(types.DecimalOf(38, 2))))
-	for _, s := range []types.Scalar{types.Date, types.Time, types.Interval} {
+	for _, s := range []types.Scalar{types.Date, types.Time, types.Interval, types.WideDatetime} {
 		t := types.Of(s)
 		all = append(all, t, types.VecOf(t), types.ListOf(t), types.MapOf(types.StructOf(types.Member{Name: "m", Type: t})))
 	}
