@@ -74,6 +74,8 @@ type CapturedColumn struct {
 	Required bool      `json:"required,omitempty"`
 	// AllYears marks a column of FormTime that holds the years 1 to 9999.
 	AllYears bool `json:"all_years,omitempty"`
+	// Infinities marks a column with AllYears that also holds infinity and -infinity.
+	Infinities bool `json:"infinities,omitempty"`
 	// DateKey marks a DATE column of the key. The table drops its time of day.
 	DateKey bool `json:"date_key,omitempty"`
 	// SourceType, if not empty, is the SourceColumn.SourceType that a mirror expects. The table
