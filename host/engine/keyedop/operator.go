@@ -72,6 +72,9 @@ func (b *Backend) New(c stateful.Config, env operator.Env) *Operator {
 		return logs, nil
 	}
 	o := &Operator{Operator: stateful.New(c), backend: b, ref: ref, id: id, clock: env.Clock}
+	if predecessor, ok := env.Predecessor.(*Operator); ok {
+		o.Inherit(predecessor.Operator)
+	}
 	context.AfterFunc(env.Context, env.Clock.Notify(o.Wake))
 	return o
 }

@@ -226,6 +226,9 @@ func (c *converter) convertGroup(g *groupConversion, step *model.StateConversion
 				return err
 			}
 		}
+		if step.Layouts != nil { // the first table is converted when it is read, and a scan would sort its keys
+			m.table = max(m.table, 1)
+		}
 		for int(m.table) < len(c.layouts) {
 			if err := c.convertChunk(g, step); err != nil {
 				return err

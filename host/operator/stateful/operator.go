@@ -109,6 +109,7 @@ type Operator struct {
 	closing    atomic.Bool
 	ticks      atomic.Int64 // the monotonic time of the last housekeeping
 
+	keepsMemory   atomic.Bool // see KeepMemory
 	silenceLogged atomic.Bool // see logSilence
 	conflictMark  conflictMark
 

@@ -58,7 +58,7 @@ func (o *Operator) restore(ctx context.Context) (all []*restored, err error) {
 		for g := i; g < batch.KeyGroups; g += len(logs) {
 			r.groups = append(r.groups, uint8(g))
 		}
-		r.state, err = keyed.Load(keyed.Config{
+		r.state, err = o.units[i].openState(keyed.Config{
 			Layouts: layouts, Form: o.form, Lane: i, Lanes: len(logs), Log: logs[i], MostlyCold: o.spec.Load().MostlyCold,
 		})
 		all = append(all, r)
@@ -79,8 +79,13 @@ func (o *Operator) restore(ctx context.Context) (all []*restored, err error) {
 }
 
 func (o *Operator) closeLogs() {
-	for _, log := range o.logs {
-		log.Close()
+	if !o.started { // nothing has used what it has inherited
+		o.releaseKept()
+	}
+	for i, log := range o.logs {
+		if o.units[i].kept.Load() == nil {
+			log.Close()
+		}
 	}
 	o.logs = nil
 }

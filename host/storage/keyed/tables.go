@@ -63,6 +63,8 @@ type Tables struct {
 	bytes  int64      // their keys and values
 	deltas uint64     // number of commits that wrote something
 	err    error
+	// earlierDeltas is the part of deltas that went to earlier Logs; see Reopen.
+	earlierDeltas uint64
 	// evictions counts the calls of evict that have spilled something.
 	evictions uint64
 	postponed bool // see Postponed
@@ -464,5 +466,5 @@ func (s *Tables) merged() uint64 {
 	if s.config.Log == nil {
 		return 0
 	}
-	return s.config.Log.Merged()
+	return s.earlierDeltas + s.config.Log.Merged()
 }

@@ -107,8 +107,11 @@ func TestTablesEqualAModel(t *testing.T) {
 			x.branches, x.subkeys, x.store.Manual = shape[0], shape[1], true
 			for range 4 {
 				x.restart()
-				for range 25 {
+				for i := range 25 {
 					x.round()
+					if i%10 == 9 {
+						x.reopen()
+					}
 				}
 				for lane := range x.lanes {
 					x.verify(lane)

@@ -67,6 +67,7 @@ func (s *Store) OpenReplicatedKeyed(ctx context.Context, id keyed.ID, lanes int,
 		logs[i] = l
 	}
 	d.logs.Add(int64(lanes))
+	st.openLogs.Add(int64(lanes))
 	return logs, nil
 }
 
@@ -191,6 +192,12 @@ type keyedLog struct {
 	compactAt uint64   // a merge is wanted once this many are stored
 }
 
+// Succeeds implements keyed.Successor.
+func (l *keyedLog) Succeeds(previous keyed.Log) bool {
+	p, ok := previous.(*keyedLog)
+	return ok && p.st == l.st && p.writer+1 == l.writer
+}
+
 // appendedDelta holds the arguments of Append.
 type appendedDelta struct {
 	delta []byte
@@ -290,6 +297,8 @@ func (l *keyedLog) Close() {
 	l.close.Do(func() {
 		l.Allowance(0)
 		l.d.logs.Add(-1)
-		l.d.dropFilters(l.st)
+		if l.st.openLogs.Add(-1) == 0 {
+			l.d.dropFilters(l.st)
+		}
 	})
 }

@@ -115,6 +115,7 @@ type stream struct {
 	tableFilters []keyed.Filter // of the entries in Pebble; nil until a log needs them
 	filtered     atomic.Bool    // a log uses filters
 	filterBytes  atomic.Int64   // of those that it got last
+	openLogs     atomic.Int64   // the filters are freed when the last one closes
 
 	pointCopy atomic.Pointer[streamCopy] // the latest, if a restore point has made one
 

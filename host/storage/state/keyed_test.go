@@ -354,6 +354,22 @@ func TestReopeningFencesEarlierLogs(t *testing.T) {
 	wantGroups(t, s, counter, "0=a")
 }
 
+func TestALogSucceedsOnlyTheLastOfItsState(t *testing.T) {
+	s := openKeyedStore(t, vfs.NewMem(), 0)
+	defer mustClose(t, s)
+	open := func(id keyed.ID) *keyedLog {
+		logs, err := s.OpenKeyed(t.Context(), id, 1)
+		require.NoError(t, err)
+		return logs[0].(*keyedLog)
+	}
+	cleared := counter
+	cleared.Generation += "x"
+	first, other, second, third := open(counter), open(cleared), open(counter), open(counter)
+	require.Equal(t, second.Succeeds(first), true)
+	require.Equal(t, third.Succeeds(first), false)
+	require.Equal(t, second.Succeeds(other), false)
+}
+
 // nearlyFull reports a disk that is at its reserve while full is set.
 type nearlyFull struct {
 	vfs.FS
