@@ -227,14 +227,17 @@ func TestFiniteWindowFunctions(t *testing.T) {
 	} {
 		c.compareRows("SELECT id, " + calls + " FROM a WINDOW w AS (PARTITION BY n = 1 ORDER BY id // 3 DESC)")
 	}
+
+	// Spilled rows of this width come in several batches, which frames and peers span. A call must read the text,
+	// or it would be computed after the window.
+	const wide = ", md5(lag(s) OVER w) FROM (SELECT *, repeat(id::TEXT, 300) AS s FROM a) WINDOW w AS "
 	c.compareRows(
-		// Spilled rows of this width come in several batches, which the frames span.
-		"SELECT id, md5(s), ntile(7) OVER w, cume_dist() OVER w, lag(v, 1500) OVER w, lead(v, 900) OVER w, sum(v) OVER w "+
-			"FROM (SELECT *, repeat(id::TEXT, 300) AS s FROM a) WINDOW w AS (ORDER BY id // 3)",
-		"SELECT id, md5(s), rank() OVER w, lag(v) OVER w "+
-			"FROM (SELECT *, repeat(id::TEXT, 300) AS s FROM a) WINDOW w AS (PARTITION BY id // 5 ORDER BY n)",
-		"SELECT id, md5(s), rank() OVER w, dense_rank() OVER w "+
-			"FROM (SELECT *, repeat(id::TEXT, 300) AS s FROM a) WINDOW w AS (ORDER BY id // 1500)",
+		"SELECT id, ntile(7) OVER w, cume_dist() OVER w, lag(v, 1500) OVER w, lead(v, 900) OVER w, sum(v) OVER w"+
+			wide+"(ORDER BY id // 3)",
+		"SELECT id, rank() OVER w, lag(v) OVER w"+wide+"(PARTITION BY id // 5 ORDER BY n)",
+		"SELECT id, rank() OVER w, dense_rank() OVER w"+wide+"(ORDER BY id // 1500)",
+	)
+	c.compareRows(
 		"SELECT row_number() OVER () FROM a",
 		"SELECT id, lag(v) OVER (ORDER BY id) FROM empty",
 		"FROM (FROM empty ORDER BY v LIMIT 3)",
@@ -340,15 +343,16 @@ func TestFiniteOperatorsOnAllCores(t *testing.T) {
 	}
 }
 
-// The lookup block begins after the first results, when the query can no longer restart. It must not fail the query
-// at any limit, not even one that the hash table just fits.
-func TestLookupBlockFitsAnyLimit(t *testing.T) {
+// The lookup block begins after the first results, when the query can no longer restart. So it must not count against
+// the limit, which the hash table fits and the long keys of the last rows would exceed.
+func TestLookupBlockIgnoresTheLimit(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(3))
 	s := newShop(t)
-	const text = "SELECT k FROM (SELECT i % 37001 AS k FROM range(100000) t(i)) x ANTI JOIN range(1, 37001) y(j) ON k = j"
-	for s.executor.MemoryLimit = 768 << 10; s.executor.MemoryLimit < 4<<20; s.executor.MemoryLimit += s.executor.MemoryLimit / 8 {
-		s.expect(text, "0 0 0")
-	}
+	s.executor.MemoryLimit = 5 << 20
+	t.Setenv("TMPDIR", t.TempDir()+"/missing") // a join that spills has no such block
+	const probing = "(SELECT CASE WHEN i < 70000 THEN (i * 9)::TEXT ELSE repeat('x', 2000) END AS k FROM range(80000) t(i))"
+	s.expect("SELECT 1 FROM "+probing+" x SEMI JOIN range(37000) y(j) ON k = j::TEXT",
+		strings.TrimSpace(strings.Repeat("1 ", 37000/9+1)))
 }
 
 // A partition must end within a batch of wide rows or large states, which alone would exceed the limit.
