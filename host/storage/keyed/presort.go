@@ -2,17 +2,34 @@
 
 package keyed
 
+import (
+	"cmp"
+	"slices"
+)
+
 // presortChunks is the number of chunks by which a call of PrepareScan advances.
 const presortChunks = 2
 
-// presorting is the progress of PrepareScan. Meanwhile the sorted sets follow all insertions and deletions in the
-// table, but may lack the keys in unvisited chunks. A record moves only to an open chunk, so those are visited last.
+// presorting is the progress of PrepareScan. Meanwhile the sorted sets follow all insertions and
+// deletions in the table, but may lack the keys in unvisited chunks. A record moves only to an open
+// chunk, so those are visited last.
+//
+// Closed chunks are visited from the oldest, because the keys of a table often ascend with time, and a
+// set then only appends them. The numbers of chunks have no such order once some have been reused.
 type presorting struct {
 	table Table
 	// visited has the chunks that are done, by chunk.born. It is nil unless a table is being sorted.
 	visited map[uint64]bool
+	// pending has closed chunks that are not visited, oldest first. Any may have been released since.
+	pending []listedChunk
 	// births is arena.births at the last call.
 	births uint64
+}
+
+// A listedChunk identifies a chunk, even if its number is reused.
+type listedChunk struct {
+	number uint32
+	born   uint64
 }
 
 // PrepareScan does a bounded part of the sorting that the first Scan of a table would do at once, and reports
@@ -33,26 +50,53 @@ func (s *Tables) PrepareScan(t Table) (done bool) {
 func (s *Tables) presort(limit int) {
 	p := &s.presorting
 	p.births = s.arena.births
-	for _, open := range [...]bool{false, true} {
-		for n := range s.arena.chunks {
-			c := &s.arena.chunks[n]
-			if c.data == nil || c.open != open || p.visited[c.born] {
-				continue
-			}
-			if limit <= 0 && !open {
-				return
-			}
+	for {
+		if len(p.pending) == 0 { // further chunks may have been closed
+			p.pending = s.unvisitedChunks(false)
+		}
+		if len(p.pending) == 0 {
+			break
+		}
+		if limit <= 0 {
+			return
+		}
+		if s.presortChunk(p.pending[0]) {
 			limit--
-			p.visited[c.born] = true
-			s.arena.each(uint32(n), func(_ ref, flags byte, key, _ []byte) bool {
-				if flags&flagDeleted == 0 && tableOf(key) == p.table && !s.setOf(key).has(key) {
-					s.setBytes += s.setOf(key).insert(key)
-				}
-				return true
-			})
+		}
+		p.pending = p.pending[1:]
+	}
+	for _, c := range s.unvisitedChunks(true) {
+		s.presortChunk(c)
+	}
+	p.visited, p.pending = nil, nil
+}
+
+// unvisitedChunks returns either the open or the closed chunks that are still to be sorted, oldest first.
+func (s *Tables) unvisitedChunks(open bool) (chunks []listedChunk) {
+	for n := range s.arena.chunks {
+		c := &s.arena.chunks[n]
+		if c.data != nil && c.open == open && !s.presorting.visited[c.born] {
+			chunks = append(chunks, listedChunk{uint32(n), c.born})
 		}
 	}
-	p.visited = nil
+	slices.SortFunc(chunks, func(a, b listedChunk) int { return cmp.Compare(a.born, b.born) })
+	return chunks
+}
+
+// presortChunk adds the keys of a chunk to the sorted sets. It reports false if the chunk was released.
+func (s *Tables) presortChunk(c listedChunk) bool {
+	if s.arena.chunks[c.number].born != c.born {
+		return false
+	}
+	p := &s.presorting
+	p.visited[c.born] = true
+	s.arena.each(c.number, func(_ ref, flags byte, key, _ []byte) bool {
+		if flags&flagDeleted == 0 && tableOf(key) == p.table && !s.setOf(key).has(key) {
+			s.setBytes += s.setOf(key).insert(key)
+		}
+		return true
+	})
+	return true
 }
 
 // removeSorted removes a key from its sorted set, which has it unless PrepareScan is unfinished.

@@ -3,6 +3,7 @@
 package keyed
 
 import (
+	"encoding/binary"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -42,6 +43,31 @@ func TestPrepareScanBetweenChanges(t *testing.T) {
 		})
 		if calls == 0 || calls > 100 || !slices.Equal(got, slices.Sorted(maps.Keys(want))) {
 			t.Errorf("got %d keys after %d calls, want %d", len(got), calls, len(want))
+		}
+	}
+}
+
+// Spilling reuses the numbers of chunks. Ascending keys must still be appended to their set, which fills its leaves.
+func TestPrepareScanAppendsAscendingKeys(t *testing.T) {
+	store := NewMemory()
+	store.Limit = 2 << 20
+	s, err := Load(Config{Layouts: []Layout{Ordered}, Log: store.Open(1)[0]})
+	if err != nil {
+		t.Fatal(err)
+	}
+	b := s.Open(nil)
+	for key := range uint64(100_000) {
+		s.Put(b, 0, binary.BigEndian.AppendUint64(nil, key), make([]byte, 30))
+		if key%1000 == 0 {
+			s.Commit(func(error) {})
+		}
+	}
+	for !s.PrepareScan(0) {
+	}
+	leaves := s.setsOf(b.Group())[0].leaves
+	for i := 1; i < len(leaves)-1; i++ {
+		if keys := len(leaves[i].spans); keys != filledLeafKeys {
+			t.Fatalf("leaf %d of %d has %d keys, want %d", i, len(leaves), keys, filledLeafKeys)
 		}
 	}
 }
