@@ -6,8 +6,7 @@ import "bytes"
 
 // ReadRange is an ascending Scan whose yield changes no entry. That lets it look up many entries at once.
 func (s *Tables) ReadRange(b Branch, t Table, from, to []byte, yield func(subkey, value []byte) bool) {
-	// Loading a state that is mostly on disk would only displace the entries that are in use.
-	if to == nil && s.traits[t].sorted && s.maybeSpilled(b) && s.spill.entries > int64(s.index.used) {
+	if to == nil && s.traits[t].sorted && s.maybeSpilled(b) && !s.suitsReloading() {
 		s.readUncached(b, t, from, yield)
 		return
 	}
@@ -42,6 +41,18 @@ func (s *Tables) ReadRange(b Branch, t Table, from, to []byte, yield func(subkey
 			}
 		}
 	}
+}
+
+// suitsReloading reports whether a long scan should move the spilled entries to memory. It should not
+// if they are the majority, or if they do not all fit. In that case each would displace an older entry,
+// often one that the scan has yet to visit, so it would reload and spill the whole table.
+func (s *Tables) suitsReloading() bool {
+	if s.spill.entries > int64(s.index.used) {
+		return false
+	}
+	used := s.memory()
+	needed := used + s.spill.entries*(used/int64(max(s.index.used, 1)))
+	return needed <= min(s.config.Log.Allowance(used), maxLaneBytes)
 }
 
 // A recordFinder looks up ascending keys. Keys that were inserted in that order mostly have adjacent

@@ -55,3 +55,47 @@ func testReadRange(t *testing.T, memoryLimit int64) {
 		}
 	}
 }
+
+// Only the oldest entries are spilled. Reloading them would spill those that the scan reads next.
+func TestReadRangeLeavesEntriesThatDoNotFitOnDisk(t *testing.T) {
+	store := NewMemory()
+	store.Limit = 4 << 20
+	s, err := Load(Config{Layouts: []Layout{Ordered}, Log: store.Open(1)[0]})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.ExpectScans(0)
+	b := s.Open(nil)
+	var keys int64
+	for s.Stats().Spilled <= keys/4 {
+		for range 1000 {
+			s.Put(b, 0, binary.BigEndian.AppendUint64(nil, uint64(keys)), make([]byte, 100))
+			keys++
+		}
+		s.Commit(func(error) {})
+	}
+	read := func() {
+		t.Helper()
+		var next uint64
+		s.ReadRange(b, 0, nil, nil, func(key, _ []byte) bool {
+			if binary.BigEndian.Uint64(key) == next {
+				next++
+			}
+			return true
+		})
+		if int64(next) != keys {
+			t.Fatalf("key %d of %d was not read", next, keys)
+		}
+	}
+
+	before, evictions := s.Stats(), s.evictions
+	read()
+	if s.Stats() != before || s.evictions != evictions {
+		t.Errorf("the read changed %+v to %+v, with %d evictions", before, s.Stats(), s.evictions-evictions)
+	}
+	store.Limit *= 2
+	read()
+	if spilled := s.Stats().Spilled; spilled > 10 { // the entries of other tables stay
+		t.Errorf("%d entries are still spilled, although they fit", spilled)
+	}
+}

@@ -58,6 +58,7 @@ func (s *Tables) readUncached(b Branch, t Table, from []byte, yield func(subkey,
 }
 
 // appendStored appends the first entries that the Log has in [lo, hi) as records, and returns where they end.
+// It also loads their slots of the index into the CPU cache.
 func (s *Tables) appendStored(records, lo, hi []byte) (_, reached []byte) {
 	reached = hi
 	n := 0
@@ -68,7 +69,10 @@ func (s *Tables) appendStored(records, lo, hi []byte) (_, reached []byte) {
 		}
 		n++
 		records = append(appendHead(records, 0, key, len(value)), value...)
+		s.hints = append(s.hints, hashKey(key))
 		return true
 	}))
+	s.sink = s.index.warm(s.hints)
+	s.hints = s.hints[:0]
 	return records, reached
 }
