@@ -5,6 +5,7 @@ package keyed
 import (
 	"bytes"
 	"encoding/binary"
+	"math"
 	"math/bits"
 	"slices"
 
@@ -29,6 +30,10 @@ type mergeItem struct {
 func sortWord(key []byte) uint64 {
 	if len(key) >= 8 {
 		return binary.BigEndian.Uint64(key)&^0xff | 8
+	}
+	if cap(key) >= 8 { // reading beyond the key is much faster than copying it
+		kept := ^(uint64(math.MaxUint64) >> (8 * len(key)))
+		return binary.BigEndian.Uint64(key[:8])&kept | uint64(len(key))
 	}
 	var b [8]byte
 	b[7] = byte(copy(b[:], key))
