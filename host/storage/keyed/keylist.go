@@ -13,7 +13,7 @@ type KeyList struct {
 	ends   []int    // of each key in data
 	hashes []uint64 // set by the first lookup
 	// maybeStored is false for the keys that the filters ruled out when Tables.evictions had the
-	// value evictions. It is empty if no filters were in use.
+	// value evictions. It is empty if no filters were tested.
 	maybeStored []bool
 	evictions   uint64
 	// guesses has, for GetAt and UpdateAt, the first record with the hash of each key at that time, or 0.
@@ -167,7 +167,7 @@ func (s *Tables) prepareLookups(l *KeyList) {
 		start = end
 	}
 	l.maybeStored, l.evictions = l.maybeStored[:0], s.evictions
-	if s.spill.filters != nil {
+	if s.spill.filters != nil && !s.isLoaded(l.key(0)) { // a list that is read ahead ascends
 		l.maybeStored = append(l.maybeStored, make([]bool, len(l.hashes))...)
 		for _, f := range s.spill.filters {
 			f.markCandidates(l.hashes, l.maybeStored)

@@ -53,6 +53,13 @@ func (s *Tables) loadedRangeOf(t Table) *loadedRange {
 	return s.loadedRanges[t]
 }
 
+// isLoaded reports whether a key is in the loaded range of its table, and so cannot be spilled. That
+// is cheaper to test than the filter of each segment.
+func (s *Tables) isLoaded(key []byte) bool {
+	r := s.loadedRangeOf(tableOf(key))
+	return r != nil && r.covers(key, nil)
+}
+
 // readAhead reports whether no entry in [lo, hi) is spilled, possibly because it has loaded them. A
 // nil hi stands for the single key lo. It may change the index even if it returns false.
 func (s *Tables) readAhead(lo, hi []byte) (loaded bool) {

@@ -111,7 +111,7 @@ func (s *Tables) loadScanned(key, value []byte) {
 
 // loadIfSpilled reads the entry at p from the Log, and updates p if there is one.
 func (s *Tables) loadIfSpilled(p *place, b Branch) {
-	if !s.spill.tables[tableOf(p.key)] || !s.mayBeStored(p.hash) || s.spill.resident[b] {
+	if !s.spill.tables[tableOf(p.key)] || s.isLoaded(p.key) || !s.mayBeStored(p.hash) || s.spill.resident[b] {
 		return
 	}
 	if s.loadedRanges != nil {
