@@ -5,6 +5,8 @@ package incremental
 import (
 	"fmt"
 	"math/rand/v2"
+
+	"github.com/nervix-go/nervix/test/kit/nodes"
 )
 
 // A comparison measures some work on a node, and the same or equivalent work on a peer.
@@ -128,11 +130,15 @@ func querying(query string) func(*run, string) string {
 	}
 }
 
-// loading measures the creation of a view.
+// loading measures the creation of a view. Without peers, it checks the view against its query.
 func loading(query string) func(*run, string) string {
 	return func(r *run, name string) string {
 		r.measure(name, 1, func() { r.createView("result", query) })
-		return r.finishView("result", query)
+		sum := r.finishView("result", query)
+		if !*peers {
+			nodes.Equal(r.b, sum, r.query(checksum(query)))
+		}
+		return sum
 	}
 }
 
