@@ -232,7 +232,7 @@ func (c *catalogColumn) appendLiteral(dst []byte, values arrow.Array, row int) [
 	text, isNumber := scalarText(values, row)
 	if c.takesTimeText {
 		text = strings.TrimSuffix(text, "+00")
-		if t, ok := sinkrows.ParseTime(text); ok && strings.Contains(text, "T") { // the server rejects RFC 3339
+		if t, ok := sinkrows.ParseTime(text); ok && len(text) > len(time.DateOnly) { // the server rejects most zones
 			text = t.Format("2006-01-02 15:04:05.999999")
 		}
 	}

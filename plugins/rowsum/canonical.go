@@ -106,11 +106,17 @@ func appendFloat(dst, text []byte, bits int) []byte {
 	return strconv.AppendFloat(dst, value, 'g', -1, bits)
 }
 
-// appendTime appends a date, and the time of day unless that is midnight.
+// appendTime appends a date in UTC, and the time of day unless that is midnight.
 func appendTime(dst, text []byte) []byte {
 	const dateBytes = len(time.DateOnly)
 	if len(text) < len(time.DateTime) || text[dateBytes] != ' ' && text[dateBytes] != 'T' {
 		return append(dst, text...)
+	}
+	if sign := text[len(text)-len("+00:00")]; sign == '+' || sign == '-' {
+		t, err := time.Parse(time.RFC3339, string(text[:dateBytes])+"T"+string(text[dateBytes+1:]))
+		if err == nil {
+			return appendTime(dst, t.UTC().AppendFormat(nil, time.RFC3339Nano))
+		}
 	}
 	dst = append(dst, text[:dateBytes]...)
 	clock := bytes.TrimSuffix(text[dateBytes+1:], []byte("Z"))

@@ -3,9 +3,9 @@
 package sinkrows
 
 import (
-	"strings"
 	"time"
 
+	"github.com/nervix-go/nervix/host/expr/sqltime"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/plugins/descriptor"
 )
@@ -13,18 +13,10 @@ import (
 // NoSuchTime is the reason for a text that ParseTime rejects.
 const NoSuchTime = "is not a time of the years 1 to 9999"
 
-// ParseTime reads a date or timestamp in UTC, as PostgreSQL or MySQL prints it, or in RFC 3339, as
-// other connectors send it. ok is false for what only one of those servers has, such as infinity, a
-// year BC or 0000-00-00.
+// ParseTime reads a date or timestamp in any spelling that a table accepts, and returns it in UTC. ok
+// is false for what only some servers have, such as infinity, a year BC or 0000-00-00.
 func ParseTime(text string) (_ time.Time, ok bool) {
-	layout := time.DateTime
-	switch {
-	case len(text) == len(time.DateOnly):
-		layout = time.DateOnly
-	case strings.Contains(text, "T"):
-		layout = time.RFC3339
-	}
-	t, err := time.Parse(layout, strings.TrimSuffix(text, "+00"))
+	t, err := sqltime.ParseInstant([]byte(text))
 	t = t.UTC()
 	return t, err == nil && t.Year() > 0 && t.Year() <= 9999
 }
