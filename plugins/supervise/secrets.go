@@ -152,35 +152,6 @@ func (s *Secrets) Redact(text string) string {
 	return secret.HideInURLs(text, redacted)
 }
 
-// escapeSequence matches the escapes that a further round of quoting adds, in Go, Python or JSON.
-var escapeSequence = regexp.MustCompile(`\\[\\"'/]|\\u[0-9a-fA-F]{4}`)
-
-// redactEscaped replaces the secrets that were quoted any number of times, as by a driver's error, a JSON record
-// and the host's log. If there is one, the result loses those levels of quoting too.
-func redactEscaped(text string, replacer *strings.Replacer) string {
-	unescape := func(sequence string) string {
-		if sequence[1] != 'u' {
-			return sequence[1:]
-		}
-		code, _ := strconv.ParseUint(sequence[2:], 16, 16) // the pattern has checked it
-		if r := rune(code); r != '\\' && strconv.IsPrint(r) {
-			return string(r)
-		}
-		return sequence
-	}
-	for plain := text; strings.Contains(plain, `\`); {
-		next := escapeSequence.ReplaceAllStringFunc(plain, unescape)
-		if next == plain {
-			break
-		}
-		plain = replacer.Replace(next)
-		if plain != next {
-			text = plain
-		}
-	}
-	return text
-}
-
 // redactEncoded replaces the percent-encoded secrets in a word. If there is one, the result is decoded too.
 func redactEncoded(word string, replacer *strings.Replacer) string {
 	for _, decoded := range secret.Decodings(word) {

@@ -183,6 +183,8 @@ func TestRedactKnowsTheSpellingsOfASecret(t *testing.T) {
 		"BEGIN KEY\nMIIEvQIBADANBgkqhkiG9w0B\n": {"MIIEvQIBADANBgkqhkiG9w0B"},
 		`hunter2\hunter3`:                       {`hunter2\\\\\\\\hunter3`, "hunter2" + strings.Repeat(`\`, 64) + "hunter3"},
 		`it's "süß"`:                            {`it\'s "süß"`, `it's \\\"s\\u00fc\\u00df\\\"`},
+		"tab\t\"é😀":                             {`tab\t\"\u00e9\U0001f600`, `tab\\t\\\"\\u00e9\\ud83d\\ude00`, `tab\t"\xe9\U0001f600`},
+		"straße😀":                               {`stra\xc3\x9fe\xf0\x9f\x98\x80`},
 		"db://app:in%2Furl@host":                {"in/url"},
 		"secret":                                {"secret", "<secret>"},
 	} {
@@ -197,6 +199,16 @@ func TestRedactKnowsTheSpellingsOfASecret(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestRedactDecodesNoControlCharacter(t *testing.T) {
+	dir := t.TempDir()
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "s"), []byte("süßes-pw"), 0o600))
+	secrets := supervise.NewSecrets(dir)
+	_, err := secrets.Expand("{{ secret.s }}")
+	require.NoError(t, err)
+	require.Equal(t, secrets.Redact(`s\xfc\xdfes-pw\n\x1b[2J \U99999999`), `<secret>\n\x1b[2J \U99999999`)
+	require.Equal(t, secrets.Redact(`C:\new\table`), `C:\new\table`)
 }
 
 // echoSink fails to open, with its option `error` as the reason.
