@@ -46,6 +46,8 @@ type readerSource struct {
 	// capture is nil unless the Reader writes to tables. tableStates is then the last tablesEntry.
 	capture     *captureReports
 	tableStates []byte
+	// describe is Connector.Describe of a capture, or nil.
+	describe func(context.Context, DescribeRequest) (descriptor.Catalog, error)
 	// start runs the Reader unless that was done, and cancel stops it.
 	start   func()
 	cancel  context.CancelFunc
@@ -103,6 +105,7 @@ func (s *readerSource) Open(ctx context.Context, r SourceRequest) (SourceOpened,
 	out.ctx, s.cancel = context.WithCancel(context.Background())
 	if s.capture != nil {
 		s.next = max(rows, furthestRows(r))
+		out.tables.missing.describe = s.describe
 		out.follow(tables, last.tables)
 	}
 	first.first = s.next

@@ -273,6 +273,41 @@ func TestStalledReaderIsReported(t *testing.T) {
 	})
 }
 
+func TestReaderThatRepeatsItsCheckpointIsNotStalled(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := openReader(t, readFunc(func(cursor []byte, out *Output) error {
+			for out.Checkpoint(cursor) == nil {
+				time.Sleep(stallTimeout / 2)
+			}
+			return nil
+		}), ReplayVaries, SourceRequest{})
+		for end := time.Now().Add(2 * stallTimeout); time.Now().Before(end); {
+			require.NoError(t, h.read(10))
+			require.Equal(t, h.batch.status.transient, "")
+		}
+	})
+}
+
+func TestBusyReaderStillSendsCheckpoints(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const credit = 1000
+		h := openReader(t, readFunc(func(_ []byte, out *Output) error {
+			for range 100 {
+				out.Insert([]byte("row"))
+			}
+			return out.Checkpoint(nil)
+		}), ReplayDeterministic, SourceRequest{})
+		for h.source.checkpointedAt == 0 {
+			if h.source.next > backlogCheckpointRows+credit {
+				t.Fatalf("%d rows have no checkpoint", h.source.next)
+			}
+			h.sent = nil
+			require.NoError(t, h.read(credit))
+			h.acknowledge()
+		}
+	})
+}
+
 func TestReaderRedeliversFromMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const rows = 3 * chunkEntries
@@ -289,6 +324,12 @@ func TestReaderRedeliversFromMemory(t *testing.T) {
 			h.batch.reset()
 			return h.source.Reject(t.Context(), h.sent[row].position, h.batch)
 		}
+		// The first chunk stays while its last row is unacknowledged.
+		last := int(h.source.chunks[1].first) - 1
+		require.NoError(t, h.source.Acknowledge(t.Context(), h.sent[last-1].position))
+		require.Equal(t, h.read(1000), io.EOF)
+		require.NoError(t, reject(last))
+
 		require.NoError(t, h.source.Acknowledge(t.Context(), h.sent[chunkEntries].position))
 		require.Equal(t, h.read(1000), io.EOF)
 		for _, row := range []int{chunkEntries + 1, 2 * chunkEntries, rows - 1} {

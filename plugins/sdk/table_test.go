@@ -4,6 +4,7 @@ package sdk
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -11,8 +12,11 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/nervix-go/nervix/plugins/descriptor"
 	"github.com/nervix-go/nervix/test/kit/require"
@@ -220,5 +224,87 @@ func TestLogPositionWaitsForItsRows(t *testing.T) {
 			require.Equal(t, h.source.capture.status.LogPosition, want)
 			h.acknowledge()
 		}
+	})
+}
+
+// The host takes the notices of a batch before its rows, so the end of a snapshot would clear the gap.
+func TestGapFollowsTheSnapshotBeforeIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := openCapture(t, readFunc(func(_ []byte, out *Output) error {
+			table := out.Table("t")
+			table.BeginSnapshot()
+			table.EndSnapshot()
+			table.ReportUnread("denied")
+			return cmp.Or(out.Checkpoint([]byte("end")), io.EOF)
+		}), SourceRequest{}, keyedTable("1", "t"))
+		var before []string
+		for err := error(nil); err == nil; h.acknowledge() {
+			err = h.read(10)
+			for _, notice := range h.batch.notices {
+				if len(notice.Gaps) > 0 {
+					require.Equal(t, len(before), 2)
+					return
+				}
+			}
+			before = h.payloads()
+		}
+		t.Fatal("no gap was reported")
+	})
+}
+
+func TestMissingTableIsReportedUntilItExists(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var exists atomic.Bool
+		var mu sync.Mutex
+		lookups, snapshots, unread := map[string]int{}, map[string]int{}, map[string]string{}
+		describe := func(_ context.Context, r DescribeRequest) (catalog descriptor.Catalog, err error) {
+			mu.Lock()
+			defer mu.Unlock()
+			name := r.Options[descriptor.TableOption]
+			lookups[name]++
+			if name == "empty" || name == "late" && exists.Load() {
+				catalog.Tables = []descriptor.SourceTable{{Name: name}}
+			}
+			if name == "failing" {
+				err = io.ErrUnexpectedEOF
+			}
+			return catalog, err
+		}
+		reader := readFunc(func(_ []byte, out *Output) error {
+			mu.Lock()
+			defer mu.Unlock()
+			for _, table := range out.Tables() {
+				unread[table.name] = table.unread
+				if table.NeedsSnapshot() {
+					snapshots[table.name]++
+					table.BeginSnapshot()
+					if table.name == "filled" {
+						table.Upsert([]byte(`{"id":1}`))
+					}
+					table.EndSnapshot()
+				}
+			}
+			return out.Checkpoint(nil)
+		})
+		mirrored, changesOnly := keyedTable("5", "mirrored"), keyedTable("6", "changes")
+		mirrored.Mirrored, changesOnly.Snapshot = true, false
+		text, err := json.Marshal([]descriptor.CapturedTable{
+			keyedTable("1", "filled"), keyedTable("2", "empty"), keyedTable("3", "late"), keyedTable("4", "failing"),
+			mirrored, changesOnly,
+		})
+		require.NoError(t, err)
+		request := SourceRequest{Options: map[string]string{descriptor.TablesOption: string(text)}, Ordered: true}
+		h := openConnector(t, Connector{Describe: describe}.WithCapture(func() Reader { return reader }), request)
+		require.NoError(t, h.read(100))
+		stateAfter := func(d time.Duration) string {
+			time.Sleep(d)
+			mu.Lock()
+			defer mu.Unlock()
+			maps.DeleteFunc(unread, func(_, reason string) bool { return reason == "" })
+			return fmt.Sprint(lookups, slices.Sorted(maps.Keys(unread)), snapshots["late"])
+		}
+		require.Equal(t, stateAfter(lookupInterval+time.Second), "map[changes:2 empty:1 failing:1 late:2] [changes late] 1")
+		exists.Store(true)
+		require.Equal(t, stateAfter(2*lookupInterval), "map[changes:4 empty:1 failing:1 late:4] [changes] 2")
 	})
 }

@@ -77,6 +77,9 @@ func openSink(
 	if t := request.Target; err == nil && t != nil && t.Mirrored && t.MayCreate {
 		reply.TargetHasRows, err = hasRows(ctx, sink)
 	}
+	if t := request.Target; t != nil && t.Mirrored && !checksRows {
+		request.Warnings.Set(uncheckedRowsWarning, uncheckedRowsWarning)
+	}
 	if err == nil && checksRows && r.GetCheckEmpty() {
 		// The login may lack the privilege to read. That does not keep the sink from writing.
 		found, unknown := hasRows(ctx, sink)

@@ -34,7 +34,9 @@ func (c Connector) WithCapture(newReader func() Reader) Connector {
 		Message: "this source feeds only SQL tables that have a key and no DECODE",
 		Hint:    "write CREATE TABLE name (LIKE SOURCE) FROM PLUGIN client SNAPSHOT TABLE 'name', or CREATE MIRROR",
 	})
-	c.Source = func() Source { return &readerSource{reader: newReader(), capture: new(captureReports)} }
+	c.Source = func() Source {
+		return &readerSource{reader: newReader(), capture: new(captureReports), describe: c.Describe}
+	}
 	return c
 }
 
@@ -161,6 +163,9 @@ func (t *Table) EndSnapshot() {
 	for _, f := range t.followers {
 		if f.snapshot != snapshotRunning {
 			t.out.fail(fmt.Errorf("a snapshot of %s ended that had not begun", t.name))
+		}
+		if f.snapshotRows == 0 && !f.Mirrored {
+			t.out.tables.missing.add(t)
 		}
 		t.out.addControl(f.number, descriptor.OpEndSnapshot)
 		t.out.setSnapshot(f, snapshotComplete)

@@ -57,6 +57,7 @@ type tableSet struct {
 	catalogHash string
 	logPosition uint64
 	parser      objectParser
+	missing     missingTables
 }
 
 // capturedTables decodes descriptor.TablesOption.
@@ -94,6 +95,9 @@ func (o *Output) follow(tables []descriptor.CapturedTable, stored []byte) {
 		t := s.byName[f.Source]
 		t.followers, s.followers = append(t.followers, f), append(s.followers, f)
 		o.reportProgress(f)
+		if !known && !declared.Snapshot {
+			s.missing.add(t)
+		}
 	}
 }
 

@@ -22,6 +22,9 @@ type RowChecker interface {
 	HasRows(ctx context.Context) (bool, error)
 }
 
+// uncheckedRowsWarning is shown for the sink of a mirror that is no RowChecker.
+const uncheckedRowsWarning = "the copy may have rows from before the mirror, because its connector lacks sdk.RowChecker"
+
 func hasRows(ctx context.Context, s Sink) (bool, error) {
 	if checker, ok := s.(RowChecker); ok {
 		return checker.HasRows(ctx)

@@ -93,6 +93,16 @@ def test_mirror_follows_a_capture(database):
     database.expect("SELECT * FROM again", [(2, "Cy")])
 
 
+def test_misspelled_table_is_marked(database):
+    database.start(
+        "capture",
+        "CREATE TABLE t (id BIGINT PRIMARY KEY) FROM PLUGIN c SNAPSHOT TABLE 'usres';"
+        "CREATE TABLE empty (id BIGINT PRIMARY KEY) FROM PLUGIN c SNAPSHOT TABLE 'items';",
+    )
+    eventually(lambda: "the source has no such table" in database.run("SELECT * FROM t").stderr, True)
+    assert "no such table" not in database.run("SELECT * FROM empty").stderr
+
+
 def test_capture_passes_verify(node, tmp_path):
     (tmp_path / "script").touch()
     feed = """sed 's/.*/["users", "upsert", &]/' >> script"""

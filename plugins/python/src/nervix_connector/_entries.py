@@ -46,6 +46,7 @@ class Unread:
 
     name: str
     reason: str
+    suffix: str  # names the table of the gap to the host
 
 
 class Barrier:

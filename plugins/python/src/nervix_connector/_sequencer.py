@@ -110,6 +110,8 @@ class Sequencer:
                     checkpoint = (entry, self.next_number)
                 case Barrier() if checkpoint or self._last_position:
                     break
+                case Unread() if delivery:
+                    break  # its notice would precede these rows, so an earlier snapshot would seem to repair the gap
                 case CaughtUp() | Finish() if checkpoint and len(delivery) >= max_rows:
                     break  # they must follow the checkpoint, which is left for the next batch
                 case _:
@@ -146,5 +148,7 @@ class Sequencer:
             case Progress(table, name, state, rows):
                 self._snapshots[table] = pb.SnapshotProgress(table=name, state=state, rows=rows)
                 delivery.before.capture.retained_bytes = -1  # unknown
-            case Unread(name, reason):
+            case Unread(name, reason, suffix):
                 delivery.before.unread[name] = reason
+                if reason:  # only a gap marks the table
+                    delivery.before.gaps.add(reason=f"{name}: {reason}{suffix}")

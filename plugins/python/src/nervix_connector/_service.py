@@ -90,7 +90,7 @@ class Service:
         try:
             if not source:
                 raise DefinitiveError(f"{self._connector.kind} is not a source")
-            channel = SourceChannel(self._connection, source, request, self._host)
+            channel = SourceChannel(self._connection, source, request, self._host, self._table_lister(request))
         except DefinitiveError as error:
             return pb.OpenSourceReply(refusal=_refusal(error))
         settings = SourceRequest(
@@ -104,6 +104,15 @@ class Service:
         if refusal:
             return pb.OpenSourceReply(refusal=refusal)
         return pb.OpenSourceReply(extended=True, partitioned=True, partitions=channel.partitions)
+
+    def _table_lister(self, request: pb.OpenSourceRequest) -> Callable[[], list[str]] | None:
+        """Returns a function that lists the names of a source's tables, unless the connector has no `describe`."""
+        describe = self._connector.describe
+        if not describe:
+            return None
+        options = {key: value for key, value in request.options.items() if key != "tables"}
+        settings = DescribeRequest(client=dict(request.client), options=options)
+        return lambda: [table.name for table in describe(settings)]
 
     def _open_sink(self, request: pb.OpenSinkRequest, context: grpc.ServicerContext) -> pb.OpenSinkReply:
         sink = self._connector.sink

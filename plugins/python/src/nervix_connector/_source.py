@@ -5,7 +5,7 @@ import contextlib
 import threading
 import time
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from typing import override
 
 import pyarrow
@@ -18,6 +18,7 @@ from ._connector import OFFSET_COLUMN, Capture, Reader, Replay, Source
 from ._entries import Entry
 from ._errors import Closed
 from ._lease import Lease
+from ._missing import MissingTables
 from ._output import Output
 from ._positions import partitions_at, rows_in, rows_through, stored_place
 from ._sequencer import Delivery, Sequencer
@@ -44,9 +45,14 @@ class SourceChannel(Channel[Reader]):
     """
 
     def __init__(
-        self, connection: Connection, source: Source | Capture, request: pb.OpenSourceRequest, host: pb.ConfigureRequest
+        self,
+        connection: Connection,
+        source: Source | Capture,
+        request: pb.OpenSourceRequest,
+        host: pb.ConfigureRequest,
+        list_tables: Callable[[], Collection[str]] | None = None,
     ) -> None:
-        """Raises `DefinitiveError` if the request does not suit the source."""
+        """Raises `DefinitiveError` if the request does not suit the source. `list_tables` returns their names."""
         super().__init__(connection, request.channel, Lease(request.lease))
         place = stored_place(request)
         self.partitions = partitions_at(place)
@@ -77,6 +83,7 @@ class SourceChannel(Channel[Reader]):
         if isinstance(source, Capture):
             tables.follow(request.options.get("tables", ""), place.checkpoint, place.durable_rows)
         self._output = Output(self._buffer, place.checkpoint, tables, request.ordered, request.changes)
+        self._missing = MissingTables(tables, list_tables) if list_tables else None
 
     def reject(self, position: bytes) -> None:
         """Queues a row for redelivery."""
@@ -121,6 +128,8 @@ class SourceChannel(Channel[Reader]):
             rows_before = self._buffer.rows
             began = time.monotonic()
             reader.read(self._output._last.cursor, self._output)
+            if self._missing:
+                self._missing.look_up()
             self._output._end_read(rows_before)
             if self._buffer.rows > rows_before:
                 interval = 0

@@ -50,7 +50,7 @@ class _Follower:
     def __init__(self, number: int, declared: dict[str, Any], stored: Mapping[int, _Snapshot]) -> None:
         self.number = number
         self.source: str = declared["source"]
-        self.ignores_case = not declared.get("mirrored")
+        self.mirrored = bool(declared.get("mirrored"))
         self.columns = [
             _Column(c["name"], c["member"], c.get("key", False), c["form"] == "text" and not c.get("list"))
             for c in declared["columns"]
@@ -70,7 +70,7 @@ class _Follower:
             if change is _Change.DELETE and not column.key:
                 continue
             value = row.get(column.name)
-            if self.ignores_case and column.name not in row:
+            if not self.mirrored and column.name not in row:
                 value = next((row[name] for name in row if name.lower() == column.name.lower()), None)
             if column.text and not isinstance(value, str | None):
                 text = to_json(value)
@@ -178,6 +178,7 @@ class TableOutput:
         self.name = name
         self._tables = tables
         self._followers: list[_Follower] = []  # most tables have one
+        self._unread = ""
 
     @property
     def columns(self) -> Sequence[str]:
@@ -235,11 +236,19 @@ class TableOutput:
             self._tables.set_snapshot(follower, _Snapshot.COMPLETE)
 
     def report_unread(self, reason: str) -> None:
-        """Marks the table as incomplete, and tells users why its changes cannot be read. An empty reason ends that."""
-        if self._followers:
-            self._tables.buffer.add(Unread(f"changes of {self.name}", reason))
+        """Tells users why the changes of the table cannot be read, until a call with an empty reason.
+
+        The table is marked as incomplete until it has had another snapshot.
+        """
+        if reason == self._unread:
+            return
+        self._unread = reason
+        for follower in self._followers:
+            self._tables.buffer.add(Unread(f"changes of {self.name}", reason, self._error_suffix(follower)))
 
     def _write(self, follower: _Follower, change: _Change, row: Mapping[str, object]) -> None:
-        # With several tables, the host finds that of a bad row at the end of its error.
-        suffix = f"; _table={follower.number}" if len(self._tables.followers) > 1 else ""
-        self._tables.buffer.add_payload(follower.encode(change, row), suffix)
+        self._tables.buffer.add_payload(follower.encode(change, row), self._error_suffix(follower))
+
+    def _error_suffix(self, follower: _Follower) -> str:
+        """With several tables, the host finds that of a bad row or a gap at the end of its reason."""
+        return f"; _table={follower.number}" if len(self._tables.followers) > 1 else ""
