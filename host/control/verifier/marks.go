@@ -10,6 +10,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/loss"
 	"github.com/nervix-go/nervix/host/model/mirrors"
+	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/registry"
 )
 
@@ -78,39 +79,67 @@ func (t *table) clearMarks(found *differences) (err error) {
 	return err
 }
 
-// pendingSource is the loss.Ongoing.Source of a pending change. It is stored.
-const pendingSource = 0x70656e64696e67
+// The values of loss.Ongoing.Source for a pending change, and for a table that its mirror skips. They are stored.
+const (
+	pendingSource = 0x70656e64696e67
+	skippedSource = 0x736b6970706564
+)
 
-func isPending(mark loss.Mark) bool {
-	return slices.ContainsFunc(mark.Unread, func(u loss.Ongoing) bool { return u.Source == pendingSource })
+func isPending(mark loss.Mark) bool { return hasOngoing(mark, pendingSource) }
+
+func hasOngoing(mark loss.Mark, source uint64) bool {
+	return slices.ContainsFunc(mark.Unread, func(u loss.Ongoing) bool { return u.Source == source })
 }
 
 // setPending marks the table or its emitter until it is called with an empty cause.
 func (t *table) setPending(kind ident.Kind, cause string) error {
-	mark := t.currentMark(kind)
-	if isPending(mark) == (cause != "") {
-		return nil
-	}
-	return t.updateMark(mark, loss.Update{Op: loss.SetUnread, Source: pendingSource, Event: loss.Event{Cause: cause}})
+	return t.setOngoing(kind, pendingSource, cause)
 }
 
-// MarkPending marks the tables of a mirror that have a pending change, for as long as they have it.
+func (t *table) setOngoing(kind ident.Kind, source uint64, cause string) error {
+	mark := t.currentMark(kind)
+	if hasOngoing(mark, source) == (cause != "") {
+		return nil
+	}
+	return t.updateMark(mark, loss.Update{Op: loss.SetUnread, Source: source, Event: loss.Event{Cause: cause}})
+}
+
+// setSkipped marks the table until it is called with an empty cause, or the mark is acknowledged.
+func (t *table) setSkipped(cause string) error {
+	marked := &t.stateOf(t.ref).markedSkipped
+	if cause != "" && marked.Load() {
+		return nil
+	}
+	err := t.setOngoing(ident.KindTable, skippedSource, cause)
+	marked.Store(cause != "" && err == nil)
+	return err
+}
+
+// MarkPending marks the tables of a mirror that have a pending change, for as long as they have it. It likewise
+// marks those that a mirror FROM PLUGIN skips, as after a drop. A source with a short form reports that itself.
 func (v *Verifier) MarkPending(mirror ident.Ref) error {
 	d, graph, err := v.runningDomain(mirror.Domain)
 	if err != nil {
 		return err
 	}
-	def := graph.Catalog().Find(mirror)
-	if def == nil || def.Head().Mirror == nil || len(def.Head().Mirror.Pending)+len(d.Marks) == 0 {
+	def, _ := graph.Catalog().Find(mirror).(*ast.CreateMirror)
+	if def == nil || def.Mirror == nil || len(def.Mirror.Pending)+len(def.Mirror.Skipped)+len(d.Marks) == 0 {
 		return nil
 	}
-	causes := map[string]string{}
-	for _, pending := range def.Head().Mirror.Pending {
-		causes[pending.Table] = "a change of its source is pending: " + pending.Reason
+	pending, skipped := map[string]string{}, map[string]string{}
+	for _, t := range def.Mirror.Pending {
+		pending[t.Table] = "a change of its source is pending: " + t.Reason
+	}
+	for _, t := range def.Mirror.Skipped {
+		skipped[t.Table] = "its mirror skips its source table: " + t.Reason
 	}
 	for _, member := range mirrors.Tables(graph.Catalog(), mirror.Name) {
 		t := table{Verifier: v, domain: d, ref: graph.Catalog().Ref(member)}
-		err = errors.Join(err, t.setPending(ident.KindTable, causes[mirrors.SourceTableName(*member.Inferred)]))
+		name := mirrors.SourceTableName(*member.Inferred)
+		err = errors.Join(err, t.setPending(ident.KindTable, pending[name]))
+		if def.Source.Form == "" {
+			err = errors.Join(err, t.setSkipped(skipped[name]))
+		}
 	}
 	return err
 }

@@ -77,6 +77,8 @@ type tableState struct {
 	// read rows, or has seen the emitter deliver some. An Inspection watches both.
 	scans    atomic.Int32
 	progress atomic.Uint64
+	// markedSkipped means that this term has marked the table as skipped. A user may have acknowledged that since.
+	markedSkipped atomic.Bool
 	// The fields below need the lock. swappedID is that of the last replacement that is known to be done.
 	target    targetState
 	oldCopy   oldCopy

@@ -3,6 +3,8 @@
 package infer
 
 import (
+	"cmp"
+	"fmt"
 	"slices"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
@@ -67,8 +69,7 @@ func WithInferred(table *ast.CreateTable, source *descriptor.SourceTable) (*ast.
 		}
 		typ, errs := parse.SQLType(column.Type)
 		if len(errs) > 0 {
-			return nil, SourceError(span, "no SQL type holds the values of the column `"+column.Name+"`",
-				"declare it with a type, or list it after LIKE SOURCE EXCLUDE")
+			return nil, SourceError(span, unknownTypeMessage(column), "declare it with a type, or list it after LIKE SOURCE EXCLUDE")
 		}
 		merged.Columns = append(merged.Columns, ast.TableColumn{
 			Node: table.Like.Node, Name: ast.SQLName{Text: column.Name, Span: span}, Type: typ, Date: typ.Scalar == types.Date,
@@ -82,6 +83,15 @@ func WithInferred(table *ast.CreateTable, source *descriptor.SourceTable) (*ast.
 		}
 	}
 	return &merged, nil
+}
+
+func unknownTypeMessage(c descriptor.SourceColumn) string {
+	message := "no SQL type holds the values of the column `" + c.Name + "`"
+	name := cmp.Or(c.Type, c.SourceType)
+	if name == "" {
+		return message + ", for which the connector reports no type"
+	}
+	return fmt.Sprintf("%s, for which the connector reports the type %.80q", message, name)
 }
 
 // InferredLike returns def with the inferred columns of old, so that the two can be compared. Unless both are

@@ -104,10 +104,11 @@ func nameConflict(old, now descriptor.SourceTable) string {
 }
 
 // withTexts adds the missing text columns. Another system than the source's gains only timestamps by them.
-func withTexts(t descriptor.SourceTable, copiesTypes bool) descriptor.SourceTable {
+func withTexts(t descriptor.SourceTable, s sides) descriptor.SourceTable {
 	for i, c := range t.Columns {
 		isNarrower := c.Type == "DATE" || strings.HasPrefix(c.Type, "DECIMAL") || strings.HasSuffix(c.Type, "[]")
-		wanted := c.SourceType != "" && (c.Type == "TIMESTAMP" || copiesTypes && isNarrower)
+		hasSourceType := c.SourceType != ""
+		wanted := c.Type == "TIMESTAMP" && (hasSourceType || s.fromPlugin) || isNarrower && hasSourceType && s.copiesTypes
 		if !wanted || c.ID == droppedID || slices.Contains(t.Key, c.Name) || t.Columns[t.ValueIndex(i)].AsText {
 			continue
 		}

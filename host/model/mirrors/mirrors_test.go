@@ -282,6 +282,14 @@ func TestMirrorWarnsOfUnmatchedGlobs(t *testing.T) {
 	}
 }
 
+func TestMirrorNamesAnUnknownType(t *testing.T) {
+	d := newMirrorDomain(t, shopMirror, sourceTable("", "t", "id BIGINT", "x MEDIUMTEXT"))
+	const want = "the column `x`, for which the connector reports the type \"MEDIUMTEXT\""
+	if got := d.state().Skipped; len(got) != 1 || !strings.Contains(got[0].Reason, want) {
+		t.Errorf("it skips %v", got)
+	}
+}
+
 func TestMirrorNames(t *testing.T) {
 	long := strings.Repeat("x", 62)
 	var tables []descriptor.SourceTable
@@ -428,7 +436,7 @@ func TestIncludingTypes(t *testing.T) {
 	}
 	d.dialect = ast.Postgres
 	d.do(mirror)
-	if got := d.columns("shop_orders"); got != "id wait created wait__text" {
+	if got := d.columns("shop_orders"); got != "id wait created wait__text created__text" {
 		t.Errorf("got the columns %s", got)
 	}
 	for _, step := range []struct {

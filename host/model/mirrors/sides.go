@@ -13,6 +13,8 @@ import (
 type sides struct {
 	source, target descriptor.Traits
 	hasTarget      bool
+	// fromPlugin means that the source has no short form. It need not report the source types of its columns.
+	fromPlugin bool
 	// copiesTypes means that both are of one kind, so that the target has the source's own types.
 	copiesTypes bool
 	// swapsTables means that a copy can be replaced. Otherwise it follows all changes in place.
@@ -22,7 +24,7 @@ type sides struct {
 // sidesOf looks up the clients of a mirror, which must exist.
 func sidesOf(definitions catalog.Catalog, mirror *ast.CreateMirror) sides {
 	source := clientOf(definitions, mirror.Source)
-	s := sides{source: source.Traits()}
+	s := sides{source: source.Traits(), fromPlugin: mirror.Source.Form == ""}
 	if mirror.Target != nil {
 		target := clientOf(definitions, *mirror.Target)
 		s.target, s.hasTarget, s.copiesTypes = target.Traits(), true, target.Type == source.Type

@@ -158,7 +158,7 @@ func (r *refresh) canKeepReaders(member *ast.CreateTable, next descriptor.Source
 // addTexts returns next with its text columns. If the first ones would affect a reader, it records
 // them as pending and returns next itself, so that other changes need not wait.
 func (r *refresh) addTexts(member *ast.CreateTable, next descriptor.SourceTable) descriptor.SourceTable {
-	extended := withTexts(next, r.sides.copiesTypes)
+	extended := withTexts(next, r.sides)
 	if len(extended.Columns) == len(next.Columns) || member.Inferred.HasTexts() {
 		return extended
 	}

@@ -117,6 +117,10 @@ func TestReader(t *testing.T) {
 		t.Parallel()
 		readsReturnedTable(t, start(t, program, "tables"))
 	})
+	t.Run("misspelled table", func(t *testing.T) {
+		t.Parallel()
+		marksMissingTable(t, start(t, program, "tables"))
+	})
 	t.Run("failing describe", func(t *testing.T) {
 		t.Parallel()
 		showsFailingDescribe(t, start(t, program, "tables"))
@@ -197,12 +201,25 @@ func readsReturnedTable(t *testing.T, f *fixture) {
 	f.Expect("SELECT id FROM m_a", "1")
 	nodes.WriteFile(t, f.file+".hidden", []byte("a"))
 	f.awaitDescribed("it was dropped", true)
+	f.awaitDescribed("incomplete=yes", true)
 
 	// The table comes back with another row, of which the connector's log has no change.
 	journal := nodes.Must(os.OpenFile(f.file, os.O_WRONLY, 0))
 	nodes.Must(journal.WriteString(`a {"id":2}`))
 	nodes.NoError(t, errors.Join(journal.Close(), os.Remove(f.file+".hidden")))
 	f.await("SELECT id FROM m_a", "2")
+	f.awaitDescribed("incomplete=yes", false)
+}
+
+func marksMissingTable(t *testing.T, f *fixture) {
+	isMarked := func() bool { return strings.Contains(f.Run("DESCRIBE TABLE t"), "incomplete") }
+	f.write(`a {"id":1}`)
+	f.Run("CREATE TABLE t (id BIGINT PRIMARY KEY) FROM PLUGIN c OPTIONS {'file' = '" + f.file + "'} SNAPSHOT TABLE 'b'")
+	nodes.Eventually(t, "the table is marked", isMarked)
+	nodes.Contains(t, f.Run("DESCRIBE TABLE t"), "the source has no such table")
+	f.write(`b {"id":2}`)
+	f.await("SELECT id FROM t", "2")
+	nodes.Eventually(t, "the mark is cleared", func() bool { return !isMarked() })
 }
 
 func showsFailingDescribe(t *testing.T, f *fixture) {
