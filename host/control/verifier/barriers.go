@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"sync"
 	"time"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
@@ -97,9 +98,14 @@ func (t *table) snapshotState(status sourceStatus) string {
 	return ""
 }
 
-// awaitTarget waits until the target has taken or rejected all changes up to an epoch.
+// awaitTarget waits until the target has taken or rejected all changes up to an epoch. It does not wait for an
+// emitter that fails while its table is missing, because that keeps its queue until a repair creates the table.
 func (t *table) awaitTarget(ctx context.Context, last epoch.Number) error {
 	var published uint64
+	isMissing := sync.OnceValue(func() bool {
+		page, err := t.probe(ctx, 0, new(time.Duration))
+		return err == nil && page.Incarnation == ""
+	})
 	return t.await(ctx, func() (bool, error) {
 		// An emitter also acknowledges the rows that it queues, so its queue is checked second.
 		delivered, err := t.Engine.Delivered(ctx, t.domain, t.relation.Table.Ref, last)
@@ -110,7 +116,7 @@ func (t *table) awaitTarget(ctx context.Context, last epoch.Number) error {
 		switch {
 		case err != nil:
 			return false, err
-		case delivered && status.Queued == 0:
+		case delivered && status.Queued == 0, status.TransientError != "" && isMissing():
 			return true, nil
 		case status.TransientError != "":
 			return false, errors.New(status.TransientError)
