@@ -180,6 +180,37 @@ func TestSink(t *testing.T) {
 	})
 }
 
+func TestFieldsNamedLikeSystemColumns(t *testing.T) {
+	f, url := start(t), servers.Postgres(t).URL
+	pg := pgclient.Connect(t, url)
+	f.Run("CREATE CLIENT pg TYPE POSTGRES CONFIG {'addr' = '" + url + "'}")
+	f.insert("boxes", `{"_id":1,"xmin":2,"ctid":"a"}`)
+	f.Run("CREATE MIRROR m FROM PLUGIN src TO POSTGRES pg")
+	copied := func() string {
+		text, _ := pg.Try("SELECT string_agg(concat_ws(' ', xmin_, ctid_, xmax_), ',' ORDER BY _id) FROM boxes")
+		return text
+	}
+	f.insert("boxes", `{"_id":2,"xmax":3}`)
+	f.await("the copy", "2 a,3", copied)
+	f.expectDifferences("VERIFY MIRROR m", "")
+
+	// After the pause for a new table, the emitter of a dropped copy queues its rows. A repair must not wait for them.
+	awaitEmitter := func(text string) {
+		nodes.Eventually(t, "the emitter has "+text, func() bool {
+			return strings.Contains(f.Run("DESCRIBE EMITTER m_boxes"), text)
+		})
+	}
+	pg.Run("DROP TABLE boxes")
+	f.insert("boxes", `{"_id":3}`)
+	awaitEmitter("pending changes")
+	f.insert("other", `{"_id":1}`)
+	f.awaitQuery("SELECT count(*) FROM m_other", "1")
+	f.insert("boxes", `{"_id":4}`)
+	awaitEmitter("queued rows")
+	f.expectDifferences("VERIFY MIRROR m REPAIR", "boxes")
+	f.expectDifferences("VERIFY MIRROR m", "")
+}
+
 // The two mirrors of this test copy a collection into PostgreSQL, and that copy back into another database.
 func TestMirrorsWithPostgres(t *testing.T) {
 	f, url := start(t), servers.Postgres(t).URL

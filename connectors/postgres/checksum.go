@@ -30,6 +30,7 @@ func checksumTable(ctx context.Context, r sdk.ChecksumRequest) (page descriptor.
 	side.settings = readerSettings().with(settings{"enable_sort": "off", "row_security": "off"})
 	if r.Scan.Target { // checksumPage reads it only if its policies hide nothing
 		side.settings["row_security"] = "on"
+		r.Scan = scanOfTarget(r.Scan)
 	}
 	defer side.close()
 	name := quoteAll(sourcePath(r.Options[descriptor.TableOption]), ".")
@@ -98,7 +99,11 @@ func (l *lookups) existingColumns(ctx context.Context, table string) (columns []
 	rows, err := l.query(ctx, `SELECT attname, atthasdef OR atthasmissing FROM pg_catalog.pg_attribute
 WHERE attrelid = pg_catalog.to_regclass($1) AND attnum > 0 AND NOT attisdropped`, table)
 	for _, row := range rows {
-		columns = append(columns, descriptor.ExistingColumn{Name: string(row[0]), HasDefault: string(row[1]) == "t"})
+		column := descriptor.ExistingColumn{Name: string(row[0]), HasDefault: string(row[1]) == "t"}
+		columns = append(columns, column)
+		if value := valueName(column.Name); value != column.Name { // it serves a value of either name
+			columns = append(columns, descriptor.ExistingColumn{Name: value, HasDefault: column.HasDefault})
+		}
 	}
 	return columns, err
 }

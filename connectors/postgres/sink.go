@@ -102,6 +102,10 @@ type sink struct {
 }
 
 func (s *sink) Open(ctx context.Context, r sdk.SinkRequest) (err error) {
+	r, err = withColumnNames(r)
+	if err != nil {
+		return err
+	}
 	if s.config, err = configure(r.Client); err == nil {
 		s.target, err = newTarget(r)
 	}
