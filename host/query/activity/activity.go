@@ -90,6 +90,7 @@ type Config struct {
 type Registry struct {
 	config      Config
 	connections connections
+	fences      fences
 
 	mu       sync.Mutex
 	sessions map[uint32]*Session // by process ID

@@ -43,6 +43,9 @@ func (r *Registry) servePeers() {
 	countRequest.Serve(r.config.Network, func(_ context.Context, _ peer.Caller, c Connection) (Counts, error) {
 		return r.connections.add(c, 0), nil
 	})
+	fenceRequest.Serve(r.config.Network, func(_ context.Context, _ peer.Caller, holder ident.Reference) (bool, error) {
+		return r.fences.has(holder), nil
+	})
 	signalRequest.Serve(r.config.Network, func(_ context.Context, _ peer.Caller, s Signal) (signalResult, error) {
 		return r.signalLocal(s), nil
 	})

@@ -21,6 +21,13 @@ import (
 // ends it, because its session has probably failed with its node.
 const abandonedFenceAge = 30 * time.Second
 
+// orphanCheckAge is the age of a fence at which a writer asks whether its session's node is still up. If not, the
+// writer ends the holder without waiting for abandonedFenceAge.
+const orphanCheckAge = 2 * time.Second
+
+// fenceRecordLifetime covers the wait for other fences, and then the time until this one counts as abandoned.
+const fenceRecordLifetime = busyWait + abandonedFenceAge
+
 // fenceFor returns the fence for the tables that the transaction has read and that some statements replace,
 // and for those that they redefine.
 // holder is the transaction of the control plane in which those are queued.
@@ -60,6 +67,9 @@ func (s *session) commitFence(ctx context.Context, holder ident.Reference, state
 
 // commitWrites commits writes, which may be empty, with a fence.
 func (s *session) commitWrites(ctx context.Context, writes *write.Transaction, fence write.Fence) error {
+	if !fence.Empty() {
+		s.config.Activity.RecordFence(fence.Holder(), fenceRecordLifetime)
+	}
 	onlyFence := writes.Empty()
 	err := writes.Commit(ctx, waitingLog{s}, fence)
 	if err != nil && onlyFence && codeOf(err) == fault.WriteUncertain { // no row and no definition is in doubt
@@ -107,6 +117,14 @@ func (s *session) awaitFence(
 ) (*registry.State, error) {
 	abandoned, deadline := osclock.After(abandonedFenceAge-fenced.FenceAge), osclock.After(busyWait)
 	delay := osclock.Backoff{Min: time.Millisecond, Max: 50 * time.Millisecond}
+	orphanCheck := osclock.After(orphanCheckAge - fenced.FenceAge)
+	isOrphaned := func() bool {
+		if orphanCheck.Left() > 0 {
+			return false
+		}
+		orphanCheck = osclock.After(orphanCheckAge)
+		return s.config.Activity.IsOrphanedFence(ctx, fenced.Fence)
+	}
 	for deadline.Left() > 0 {
 		state := s.config.Control.State()
 		holder, known := state.Transaction(fenced.Fence)
@@ -118,7 +136,7 @@ func (s *session) awaitFence(
 				_, known = confirmed.Transaction(fenced.Fence)
 				state, ended = confirmed, !known
 			}
-		case isOpen && fenced.FenceAge >= abandonedFenceAge:
+		case isOpen && (fenced.FenceAge >= abandonedFenceAge || isOrphaned()):
 			// The control plane orders this and the COMMIT. The next state shows which was first.
 			_ = s.settle(ctx, holder)
 			isOpen = false

@@ -225,6 +225,7 @@ func (s *session) Fail() {
 	if s.options.Postgres {
 		s.txn.failed = true
 		s.releaseAbortedLocks()
+		s.releaseAbortedTableLocks()
 	}
 }
 

@@ -39,6 +39,7 @@ func (s *session) lockTable(ctx context.Context, d *registry.Domain, table *ast.
 	var renewal sync.WaitGroup
 	renewal.Go(func() {
 		for range osclock.Ticks(held, lockRenewalInterval) {
+			s.config.Activity.RecordFence(fence.Holder(), fenceRecordLifetime)
 			_ = new(write.Transaction).Commit(held, s.config.WriteLog, fence) // the next attempt may succeed
 		}
 	})
@@ -47,6 +48,14 @@ func (s *session) lockTable(ctx context.Context, d *registry.Domain, table *ast.
 		renewal.Wait()
 	})
 	return nil
+}
+
+// releaseAbortedTableLocks lets writers continue when the transaction has failed and can only roll back. With a
+// savepoint it may still commit, so it keeps its locks.
+func (s *session) releaseAbortedTableLocks() {
+	if len(s.txn.lockRenewals) > 0 && len(s.txn.savepoints) == 0 {
+		s.revertDefinitions()
+	}
 }
 
 // stopRenewingLocks follows the end of the control plane's transaction, which holds the locks.

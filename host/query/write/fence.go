@@ -54,6 +54,9 @@ func (tx *Transaction) NewFence(d *registry.Domain, holder ident.Reference, repl
 // Empty reports whether the fence has no table.
 func (f Fence) Empty() bool { return len(f.reads) == 0 }
 
+// Holder returns the transaction of the control plane that a fence belongs to, unless the fence is Empty.
+func (f Fence) Holder() ident.Reference { return f.holder }
+
 // addTo adds the fence to a request for the write log of d.
 func (f Fence) addTo(request *writelog.Transaction, d *registry.Domain) error {
 	if f.Empty() {

@@ -96,6 +96,32 @@ func TestChangesOfRowsEqualPostgreSQL(t *testing.T) {
 	}
 }
 
+// TestFailedMigrationsReleaseWriters covers a failed transaction, and the failure of the node of its session.
+func TestFailedMigrationsReleaseWriters(t *testing.T) {
+	const lock = "BEGIN; ALTER TABLE t ALTER n SET NOT NULL"
+	node := nodes.NewWorkspace(t).Serve("--default-dialect=postgres")
+	migration := pgclient.CreateDatabase(t, node, "shop")
+	migration.Run("CREATE TABLE t (n int)")
+	writer := pgclient.Connect(t, pgclient.URL(node, "shop"))
+	writer.Run("SET lock_timeout = 20")
+
+	// ROLLBACK TO can resume a transaction that has a savepoint.
+	migration.Run(lock + "; SAVEPOINT s")
+	migration.ExpectError("SELECT 1 / 0", "22012")
+	writer.ExpectError("INSERT INTO t VALUES (1)", lockTimedOut)
+	migration.Run("ROLLBACK TO s; RELEASE s")
+	migration.ExpectError("SELECT 1 / 0", "22012")
+	writer.Run("SET lock_timeout = '20s'; INSERT INTO t VALUES (2)")
+	migration.Run("COMMIT")
+
+	// The timeout is shorter than the age at which any lock counts as abandoned.
+	migration.Run(lock)
+	node.Kill()
+	writer = pgclient.Connect(t, pgclient.URL(node.Restart(), "shop"))
+	writer.Run("SET lock_timeout = '20s'; INSERT INTO t VALUES (NULL)")
+	writer.Expect("SELECT * FROM t ORDER BY n", "2\nNULL")
+}
+
 func TestWritersWaitForMigrations(t *testing.T) {
 	cluster := nodes.StartCluster(t, 2, nodes.Options{Flags: []string{"--default-dialect=postgres"}})
 	first := pgclient.CreateDatabase(t, cluster.Nodes[0], "shop")
@@ -117,6 +143,12 @@ func TestWritersWaitForMigrations(t *testing.T) {
 		second.ExpectError("COMMIT", "40001")
 	}
 	first.Expect("SELECT string_agg(n::text, '' ORDER BY id) FROM t", "1222")
+
+	// The writer's node asks the other whether the session of a lock is alive.
+	first.Run("BEGIN; ALTER TABLE t ADD CHECK (n < 9)")
+	second.Run("SET lock_timeout = 2500")
+	second.ExpectError("INSERT INTO t (n) VALUES (9)", lockTimedOut)
+	first.Run("COMMIT")
 
 	// Writers of both nodes race with the validation. Either the constraint or their violation is rejected.
 	for round := range soak.Count(3, 50) {
