@@ -76,6 +76,9 @@ func (c *candidate) create(i int, def ast.Definition) (existed bool, notice stri
 			if view, ok := c.now.Find(ref).(*ast.CreateView); ok {
 				d.Hint = "to change its query, use " + view.ReplaceCommand() + "; otherwise " + d.Hint
 			}
+			if ref.Kind == ident.KindType {
+				d.Cause = fault.DuplicateType
+			}
 			d.Related = []ident.Ref{ref}
 			c.atChange(i, d)
 			return false, ""
@@ -138,7 +141,14 @@ func (c *candidate) unknownTarget(i int, ref ident.Ref, span fault.Span) {
 			hint = string(ref.Name) + " is a table; write TABLE instead of VIEW"
 		}
 	}
-	c.atChange(i, fault.At(fault.StageResolve, fault.ObjectUnknown, span, "there is no "+object(ref)+" in domain "+string(c.domain), hint))
+	d := fault.At(fault.StageResolve, fault.ObjectUnknown, span, "there is no "+object(ref)+" in domain "+string(c.domain), hint)
+	switch ref.Kind {
+	case ident.KindType:
+		d.Cause = fault.UnknownType
+	case ident.KindRoutine:
+		d.Cause = fault.UnknownFunction
+	}
+	c.atChange(i, d)
 }
 
 // nearest is the hint for an object that does not exist.

@@ -104,6 +104,7 @@ func (a *alteration) addValue(enum *ast.CreateType, added ast.AddedValue) {
 	case exists && added.IfNotExists:
 	case exists:
 		a.fail(fault.ObjectExists, "has that value already", "add IF NOT EXISTS")
+		a.err.Cause = fault.DuplicateType
 	case position < 0:
 		a.missing("such value to insert the new one beside", "")
 	case len(enum.Values) == ast.MaxEnumValues:

@@ -126,6 +126,13 @@ func (d Domain) dependentIdentities(def ast.Definition, scope Scope) []string {
 			}
 		})
 	}
+	if ast.IsInlined(def.DefKind()) {
+		// A transaction that creates a type again, as pg_restore --clean does, commits its staged tables first.
+		// If the type were only dropped, the model would reject their references.
+		refs = slices.DeleteFunc(refs, func(ref ident.Ref) bool {
+			return strings.HasPrefix(string(ref.Name), ast.StagingPrefix)
+		})
+	}
 	identities := make([]string, len(refs))
 	for i, ref := range refs {
 		identities[i] = d.identity(ref)

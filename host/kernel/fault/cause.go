@@ -12,12 +12,14 @@ type Cause string
 // DrainTimedOut is the cause of a pause whose operators still held rows at its deadline.
 const DrainTimedOut Cause = "drain_timed_out"
 
-// The causes of SQLName. PostgreSQL has an SQLSTATE for each.
+// The causes of errors in names. PostgreSQL has an SQLSTATE for each.
 const (
 	UnknownTable    Cause = "unknown_table"
 	UnknownColumn   Cause = "unknown_column" // also a member of a STRUCT
 	UnknownFunction Cause = "unknown_function"
+	UnknownType     Cause = "unknown_type"
 	DuplicateColumn Cause = "duplicate_column"
+	DuplicateType   Cause = "duplicate_type" // also a value of an enum
 	AmbiguousColumn Cause = "ambiguous_column"
 )
 

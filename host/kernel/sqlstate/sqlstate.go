@@ -142,7 +142,9 @@ var causeStates = map[fault.Cause]string{
 	fault.UnknownTable:    "42P01",
 	fault.UnknownColumn:   "42703",
 	fault.UnknownFunction: "42883",
+	fault.UnknownType:     "42704",
 	fault.DuplicateColumn: "42701",
+	fault.DuplicateType:   "42710",
 	fault.AmbiguousColumn: "42702",
 }
 

@@ -19,6 +19,14 @@ import (
 func WithColumns(
 	c catalog.Catalog, view *ast.CreateView, columnsOf func(*ast.Query, *ast.FromItem) []string,
 ) *ast.CreateView {
+	return WithRenamedColumns(c, view, columnsOf, nil)
+}
+
+// WithRenamedColumns is WithColumns for a table whose columns get new names. If newNames maps a to c, the view reads
+// (SELECT c AS a, b FROM t).
+func WithRenamedColumns(
+	c catalog.Catalog, view *ast.CreateView, columnsOf func(*ast.Query, *ast.FromItem) []string, newNames map[string]string,
+) *ast.CreateView {
 	text := print.Statement(view)
 	tree, _ := parse.Statement(text) // it was printed just now
 	query := tree.(*ast.CreateView).Query
@@ -38,7 +46,11 @@ func WithColumns(
 	for _, item := range query.Tables() {
 		var columns []string
 		for _, name := range columnsOf(query, item) {
-			columns = append(columns, print.SQLName(name))
+			column := print.SQLName(name)
+			if newName, isRenamed := newNames[name]; isRenamed {
+				column = print.SQLName(newName) + " AS " + column
+			}
+			columns = append(columns, column)
 		}
 		if columns == nil {
 			continue

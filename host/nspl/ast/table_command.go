@@ -75,6 +75,12 @@ type Comment struct {
 // Maintenance is VACUUM or ANALYZE, which have no effect.
 type Maintenance struct{}
 
+// IgnoredGrant is a GRANT on a sequence, function or type, as a dump has it. Those have no privileges.
+type IgnoredGrant struct {
+	// Notice is the warning for the client.
+	Notice string
+}
+
 func (*CreateTableAs) tableCommand()   {}
 func (*ChangeTable) tableCommand()     {}
 func (*RestartSequence) tableCommand() {}
@@ -84,6 +90,7 @@ func (*RenameSequence) tableCommand()  {}
 func (*DropSequence) tableCommand()    {}
 func (*Comment) tableCommand()         {}
 func (*Maintenance) tableCommand()     {}
+func (*IgnoredGrant) tableCommand()    {}
 
 // A TableChange is one operation of a ChangeTable.
 type TableChange struct {
@@ -119,6 +126,7 @@ const (
 	DropNotNull
 	AddIdentity
 	DropIdentity
+	ValidateConstraint
 	// SetSequenceName has no syntax of its own; see RenameSequence.
 	SetSequenceName
 )

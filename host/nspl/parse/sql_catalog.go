@@ -51,6 +51,35 @@ func (p *parser) catalogType() (_ types.Type, found bool) {
 	return t, true
 }
 
+// informationSchemaTypes maps the domains of information_schema to their base types.
+var informationSchemaTypes = map[string]string{
+	"sql_identifier": "name", "character_data": "varchar", "yes_or_no": "varchar", "cardinal_number": "int4",
+}
+
+// resolveInformationSchemaType turns such a domain at the cursor into one token with its base type.
+func (p *parser) resolveInformationSchemaType() {
+	if !p.sql.interactive || !strings.EqualFold(p.tok.Text, "information_schema") || !p.peek().IsSign(".") {
+		return
+	}
+	name := lex.After(p.src, p.peek())
+	if base := informationSchemaTypes[strings.ToLower(name.Text)]; base != "" && isSQLName(name) {
+		p.advance()
+		p.advance()
+		p.tok.Text = base
+	}
+}
+
+// placeholderTypes are in pg_type, but have no values here. Clients cast NULL to them for a column that they omit.
+var placeholderTypes = strings.Fields("ANYARRAY ANYELEMENT CID CSTRING PG_LSN RECORD TID UNKNOWN VOID XML")
+
+// resolvePlaceholderType turns one of those at the cursor into TEXT.
+func (p *parser) resolvePlaceholderType() {
+	p.skipCatalogSchema()
+	if p.sql.interactive && p.tok.IsWord(placeholderTypes...) {
+		p.tok.Text = "text"
+	}
+}
+
 // unwrapOperator turns OPERATOR(pg_catalog.~) at the cursor into one token with the sign inside.
 func (p *parser) unwrapOperator() {
 	if !p.tok.IsWord("OPERATOR") || !p.peek().IsSign("(") {

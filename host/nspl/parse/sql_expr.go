@@ -174,6 +174,16 @@ func (p *parser) collation() {
 
 // sqlAny returns `left comparison ANY (set)`, where set is a subquery or a list.
 func (p *parser) sqlAny(start int, left *ast.SQLExpr, comparison string, set *ast.SQLExpr) *ast.SQLExpr {
+	if set.Kind == ast.SQLOperator && set.Text == "list" {
+		// A dump spells IN on a char(n) as = ANY (ARRAY['a'::bpchar]). There are no arrays of that type,
+		// and its values compare like their text.
+		for i, element := range set.Args {
+			if element.Kind == ast.SQLCast && element.Spelling == (ast.TypeSpelling{Name: "CHAR"}) {
+				set.Args[i] = p.castTo(element.Span.Offset, element, types.String)
+				set.Args[i].Span = element.Span
+			}
+		}
+	}
 	if !isScalarSubquery(set) {
 		return p.sqlNode(start, ast.SQLAny, comparison, left, set)
 	}

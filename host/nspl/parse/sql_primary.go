@@ -254,6 +254,9 @@ func (p *parser) sqlCase(start int) *ast.SQLExpr {
 // sqlCast parses a type and converts x to it. The function is "cast" or "try_cast".
 func (p *parser) sqlCast(start int, function string, x *ast.SQLExpr) *ast.SQLExpr {
 	p.sql.typeNames = nil
+	if x.Kind == ast.SQLNull {
+		p.resolvePlaceholderType()
+	}
 	target := p.sqlType()
 	x = p.sqlNode(start, ast.SQLCast, function, x)
 	x.Type = target

@@ -127,10 +127,11 @@ func (p *parser) normalizeTypeName() {
 }
 
 func (p *parser) sqlElementType() types.Type {
+	p.skipCatalogSchema()
 	for _, name := range offeredTypes {
 		p.expected.add(name, groupType)
 	}
-	p.skipCatalogSchema()
+	p.resolveInformationSchemaType()
 	if t, found := p.catalogType(); found {
 		return t
 	}
@@ -174,7 +175,7 @@ func (p *parser) sqlElementType() types.Type {
 	}
 	scalar, ok := sqlScalar(word)
 	if !ok {
-		p.advising("the common types are "+strings.Join(offeredTypes, ", "), p.fail)
+		p.failUnknownType()
 	}
 	p.sql.typeNames = append(p.sql.typeNames, p.distinctTypeName())
 	p.advance()
@@ -196,6 +197,9 @@ func (p *parser) sqlElementType() types.Type {
 	if p.sql.spelling == (ast.TypeSpelling{Name: "CHAR"}) && p.tok.Kind != lex.String { // CHAR 'abc' keeps its length
 		p.sql.spelling.Length, p.sql.spelling.HasLength = 1, true
 	}
+	if p.sql.spelling.Name == "BPCHAR" { // it is CHAR, but has no default length
+		p.sql.spelling.Name = "CHAR"
+	}
 	if word == "INTERVAL" && p.tok.IsWord(intervalFields...) { // in DuckDB's dialect, that word is an alias
 		p.sql.spelling.Name = "INTERVAL " + p.keyword()
 	}
@@ -207,6 +211,16 @@ func (p *parser) sqlElementType() types.Type {
 		p.expect("TIME ZONE")
 	}
 	return types.Of(scalar)
+}
+
+// failUnknownType reports that no type is at the cursor. A name there gives the error the cause fault.UnknownType.
+func (p *parser) failUnknownType() {
+	isName := p.atSQLName()
+	defect := p.attempt(func() { p.advising("the common types are "+strings.Join(offeredTypes, ", "), p.fail) })
+	if isName {
+		defect.Cause = fault.UnknownType
+	}
+	panic(bailout{*defect})
 }
 
 // sqlDecimalParameters is decimalParameters, and also takes the greater precisions of PostgreSQL.

@@ -49,8 +49,41 @@ func (p *parser) tableCommand() ast.TableCommand {
 	case p.skipWord("VACUUM", "ANALYZE"):
 		p.recover()
 		return &ast.Maintenance{}
+	case p.skipWord("GRANT"):
+		return p.ignoredGrant()
 	}
 	return nil
+}
+
+// ignoredGrants has ast.IgnoredGrant.Notice for each kind of object.
+var ignoredGrants = map[string]string{
+	"SEQUENCE": "the GRANT has no effect: INSERT on a table includes its sequences, and nextval needs the privilege WRITE",
+	"FUNCTION": "the GRANT has no effect: every role can call functions",
+	"TYPE":     "the GRANT has no effect: every role can use types",
+}
+
+// ignoredGrant parses what follows GRANT, or returns nil if the object has privileges. A REVOKE stays an error,
+// because the role would keep its access.
+func (p *parser) ignoredGrant() ast.TableCommand {
+	for p.skipWord("ALL", "PRIVILEGES", "SELECT", "UPDATE", "USAGE", "EXECUTE") {
+		p.skipSign(",")
+	}
+	if !p.skipWord("ON") {
+		return nil
+	}
+	notice := ignoredGrants[p.keyword()]
+	if notice == "" || !isSQLName(p.peek()) || p.peek().IsWord("TO") { // the word may be the name of a table
+		return nil
+	}
+	p.advance()
+	for more := true; more; more = p.acceptSign(",") {
+		p.countOperand()
+		p.sqlObject(ident.KindTable)
+		p.optionalSignature()
+	}
+	p.expect("TO")
+	p.nameList(p.grantee)
+	return &ast.IgnoredGrant{Notice: notice}
 }
 
 func (p *parser) comment() ast.TableCommand {
@@ -134,17 +167,24 @@ func (p *parser) changeTable() ast.TableCommand {
 	s := &ast.ChangeTable{IfExists: p.acceptIfExists()}
 	p.skipWord("ONLY")
 	s.Name = p.sqlObject(ident.KindTable)
-	if !p.tok.IsWord("ADD", "DROP", "RENAME", "ALTER") || p.atWords("RENAME", "TO") {
+	if !p.tok.IsWord("ADD", "DROP", "RENAME", "ALTER", "VALIDATE", "REPLICA", "CLUSTER") || p.atWords("RENAME", "TO") {
 		return nil
 	}
 	for more := true; more; more = p.acceptSign(",") {
 		p.countOperand()
 		var c ast.TableChange
 		switch {
+		case p.skipTableTuning():
+			continue
 		case p.accept("ADD"):
 			p.skipWord("COLUMN")
 			c.Action, c.Optional = ast.AddElement, p.acceptIfNotExists()
 			p.addedElement(&c.Added)
+			if len(c.Added.Checks) > 0 { // the rows are checked anyway
+				p.skipWords("NOT", "VALID")
+			}
+		case p.skipWords("VALIDATE", "CONSTRAINT"):
+			c.Action, c.Name = ast.ValidateConstraint, p.anySQLName(ClassColumn)
 		case p.accept("DROP"):
 			c = p.droppedElement()
 		case p.accept("RENAME"):
@@ -161,11 +201,44 @@ func (p *parser) changeTable() ast.TableCommand {
 			if p.is("RESTART") && s.Changes == nil { // the rows stay as they are
 				return p.restartSequence(s.Name, c.Name)
 			}
+			if p.skipColumnTuning() {
+				continue
+			}
 			p.columnChange(&c)
 		}
 		s.Changes = append(s.Changes, c)
 	}
 	return s
+}
+
+// skipTableTuning skips REPLICA IDENTITY or CLUSTER ON, which cannot change a result, and reports whether it has.
+func (p *parser) skipTableTuning() bool {
+	switch {
+	case p.skipWords("REPLICA", "IDENTITY"):
+		if !p.accept("DEFAULT") && !p.accept("FULL") && !p.accept("NOTHING") {
+			p.expect("USING INDEX")
+			p.sqlObject(ident.KindIndex)
+		}
+	case p.skipWords("CLUSTER", "ON"):
+		p.sqlObject(ident.KindIndex)
+	default:
+		return false
+	}
+	return true
+}
+
+// skipColumnTuning is skipTableTuning for what follows `ALTER COLUMN name`.
+func (p *parser) skipColumnTuning() bool {
+	switch {
+	case p.skipWords("SET", "STATISTICS"):
+		p.skipSign("-")
+		p.number()
+	case p.skipWords("SET", "STORAGE"), p.skipWords("SET", "COMPRESSION"):
+		p.anySQLName(classNewName)
+	default:
+		return false
+	}
+	return true
 }
 
 func (p *parser) changedColumn() ast.SQLName {

@@ -42,6 +42,8 @@ type Rewrite struct {
 	satisfied []*ast.SQLExpr
 	// adoptions has the sequences of CREATE SEQUENCE that columns take over.
 	adoptions []Adoption
+	// adaptedViews has the statements that replace views; see Draft.AdaptViews.
+	adaptedViews []string
 	// changed is set once a change has had an effect, and needsCopy once one cannot be made in place.
 	changed, needsCopy bool
 }
@@ -169,7 +171,9 @@ func (r *Rewrite) Sequences(yield func(column, sourceColumn int) bool) {
 
 // Swap returns the definitions that put the new table in the place of the old one.
 func (r *Rewrite) Swap(staged ident.Name) []string {
-	statements := []string{"DROP TABLE " + Quote(r.table.DefName()), Rename(staged, r.table.DefName())}
+	// The views are replaced while the table is missing, because each text compiles with only one of the two.
+	name := r.table.DefName()
+	statements := slices.Concat([]string{"DROP TABLE " + Quote(name)}, r.adaptedViews, []string{Rename(staged, name)})
 	for _, index := range r.indexes {
 		statements = append(statements, print.Statement(index))
 	}
@@ -194,6 +198,11 @@ func (r *Rewrite) Apply(c ast.TableChange) error {
 		return r.dropConstraint(c)
 	case c.Action == ast.RenameConstraint:
 		return r.renameConstraint(c)
+	case c.Action == ast.ValidateConstraint: // a CHECK was validated when it was added
+		if r.declareNames()[c.Name.Text] == nil {
+			return errUnknownConstraint(c.Name)
+		}
+		return nil
 	case c.Optional && !r.hasExactColumn(c.Name.Text):
 		return nil
 	case i < 0:
@@ -326,7 +335,7 @@ func (r *Rewrite) dropConstraint(c ast.TableChange) error {
 	t, name := r.table, c.Name.Text
 	unique := r.uniqueIndex(name)
 	check := slices.Index(t.CheckNames(), name)
-	foreign := slices.IndexFunc(t.ForeignKeys, func(k ast.ForeignKey) bool { return t.ForeignKeyName(k) == name })
+	foreign := r.foreignKeyIndex(name)
 	switch {
 	case foreign >= 0:
 		t.ForeignKeys = slices.Delete(t.ForeignKeys, foreign, foreign+1)
@@ -344,6 +353,13 @@ func (r *Rewrite) dropConstraint(c ast.TableChange) error {
 	}
 	r.changed = true
 	return nil
+}
+
+// HasForeignKey reports whether the new table has one with a name.
+func (r *Rewrite) HasForeignKey(name string) bool { return r.foreignKeyIndex(name) >= 0 }
+
+func (r *Rewrite) foreignKeyIndex(name string) int {
+	return slices.IndexFunc(r.table.ForeignKeys, func(k ast.ForeignKey) bool { return r.table.ForeignKeyName(k) == name })
 }
 
 func errUnknownConstraint(name ast.SQLName) error {

@@ -155,6 +155,8 @@ func formatType(c *call) value {
 		modifier = -1
 	}
 	switch t := c.typeWithOID(c.int(0)); {
+	case t == typesByName["bpchar"] && c.args[1] != nil && modifier < 0: // "character" would have the length 1
+		return "bpchar"
 	case t != nil:
 		return t.format(modifier)
 	case c.int(0) != 0:

@@ -114,6 +114,12 @@ func ShowsDefinitions(name string) bool {
 	return r != nil && !r.showsStatus()
 }
 
+// IsAbsent reports whether a name has the schema pg_catalog or information_schema, which lacks that relation.
+func IsAbsent(name string) bool {
+	schema, _, qualified := strings.CutLast(name, ".")
+	return qualified && (schema == catalogSchema || schema == informationSchema) && findRelation(name) == nil
+}
+
 // columns has the values of a row that differ from their defaults. An int stands for an int64.
 type columns map[string]value
 

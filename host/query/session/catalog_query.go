@@ -51,7 +51,8 @@ func (s *session) readsOnlyCatalog(ctx context.Context, stmt *ast.QueryStatement
 	}
 	tables := stmt.Query.Tables()
 	for _, item := range tables {
-		if name := strings.ToLower(item.Name.Text); !pgcatalog.ShowsDefinitions(name) || isDefined(name) {
+		name := strings.ToLower(item.Name.Text)
+		if !pgcatalog.ShowsDefinitions(name) && !pgcatalog.IsAbsent(name) || isDefined(name) {
 			return false
 		}
 	}

@@ -83,6 +83,8 @@ func (s *session) prepareTableCommand(ctx context.Context, p parsed, declared []
 			err = s.dropSequences(ctx, c)
 		case *ast.Comment:
 			err = s.comment(ctx, c, call.Last)
+		case *ast.IgnoredGrant:
+			s.notice(fault.SQLUnsupported, c.Notice)
 		}
 		return query.Result{Command: commandTag(p.text)}, err
 	}
@@ -135,16 +137,6 @@ func caseVariantChange(names ddl.Names, stmt ast.Statement, text string) *ast.Ch
 	command, _ := parse.TableCommand(text) // the control plane reports an error
 	change, _ := command.(*ast.ChangeTable)
 	return change
-}
-
-// changedNames returns the names of columns that some changes remove, or assign by a rename.
-func changedNames(changes []ast.TableChange) (names []string) {
-	for _, c := range changes {
-		if c.Action == ast.DropColumn || c.Action == ast.RenameColumn {
-			names = append(names, c.Name.Text, c.Text)
-		}
-	}
-	return names
 }
 
 // completeDraft returns a draft for which Complete holds.
@@ -210,11 +202,14 @@ func (s *session) queueTableChange(ctx context.Context, c *ast.ChangeTable) erro
 		if err != nil {
 			return err
 		}
+		if change.Action == ast.ValidateConstraint && rewrite.HasForeignKey(change.Name.Text) {
+			s.notice(fault.SQLUnsupported, "the foreign key is NOT ENFORCED, so no row was checked")
+		}
 	}
 	if !rewrite.Changed() {
 		return nil
 	}
-	if err := cmp.Or(s.checkWritable(), draft.CheckUnused(table, changedNames(c.Changes))); err != nil {
+	if err := cmp.Or(s.checkWritable(), draft.AdaptViews(rewrite)); err != nil {
 		return err
 	}
 

@@ -34,7 +34,7 @@ func declaredEnum(origin *descriptor.SourceColumn) ident.Name {
 func (b *Binder) findEnum(name ident.Name) *ast.CreateType {
 	enum, ok := b.find(ident.KindType, string(name)).(*ast.CreateType)
 	if !ok {
-		b.Fail(fault.ObjectUnknown, "there is no type `"+string(name)+"`", "LIST TYPES shows the enums")
+		b.FailName(fault.UnknownType, "there is no type `"+string(name)+"`", "LIST TYPES shows the enums")
 	}
 	b.dependOn(ident.Ref{Kind: ident.KindType, Name: name})
 	return enum

@@ -85,7 +85,7 @@ func init() {
 		{"regexp_replace(text, text, text, text=) text", pgKernel("regexp_replace")},
 		{"regexp_replace(text, text, text, int4, int4=1, text=) text", pgKernel("regexp_replace_nth")},
 		{"regexp_split_to_array regexp_split_to_table(text, text, text=) text[]", pgKernel("regexp_split")},
-		{"similar_to_escape(text, text) text", pgSimilarEscaped},
+		{`similar_to_escape(text, text=\) text`, pgSimilarEscaped},
 	})
 }
 

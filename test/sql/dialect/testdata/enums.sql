@@ -1,5 +1,5 @@
 CREATE TYPE level AS ENUM ('low', 'medium', 'high')
-!CREATE TYPE level AS ENUM ('low')
+CREATE TYPE level AS ENUM ('low')
 !CREATE TYPE twice AS ENUM ('a', 'a')
 CREATE TABLE tasks (id int PRIMARY KEY, level level DEFAULT 'medium', past level[], note text, CHECK (id < 9 OR level > 'low'))
 INSERT INTO tasks VALUES (1, 'high', '{medium,low}', 'low'), (2, 'low', NULL, 'none'), (3, DEFAULT, '{high}', 'high'), (4, NULL, '{}', NULL)
