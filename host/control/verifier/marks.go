@@ -85,8 +85,6 @@ const (
 	skippedSource = 0x736b6970706564
 )
 
-func isPending(mark loss.Mark) bool { return hasOngoing(mark, pendingSource) }
-
 func hasOngoing(mark loss.Mark, source uint64) bool {
 	return slices.ContainsFunc(mark.Unread, func(u loss.Ongoing) bool { return u.Source == source })
 }
