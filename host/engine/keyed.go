@@ -71,6 +71,7 @@ func keyedKindOf(c Config, k ident.Kind, specOf func(site) stateful.Spec) kind {
 			}
 			op.Reconfigure(s.plan, specOf(s))
 		},
+		keepMemory: func(op runner) (release func()) { return op.(*keyedop.Operator).KeepMemory() },
 		observe: func(in inspection, ref ident.Ref, into *describe.Observation) {
 			if in.summary {
 				return

@@ -46,6 +46,8 @@ type kind struct {
 	compare func(old, next *model.Graph, ref ident.Ref) action
 	// reconfigure switches a running operator to a new plan. All lanes are stopped during the call.
 	reconfigure func(site)
+	// keepMemory, if set, is called before an operator is recreated, and release once its successor is built.
+	keepMemory func(runner) (release func())
 	// observe, if set, adds to what DESCRIBE shows for every operator.
 	observe func(inspection, ident.Ref, *describe.Observation)
 	// backend is set if the operators can have stored state.

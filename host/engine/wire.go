@@ -10,7 +10,6 @@ import (
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/engine/grouping"
-	"github.com/nervix-go/nervix/host/engine/keyedop"
 	"github.com/nervix-go/nervix/host/engine/outline"
 	"github.com/nervix-go/nervix/host/flow/relay/owner"
 	"github.com/nervix-go/nervix/host/kernel/ident"
@@ -93,8 +92,8 @@ func (x *execution) install(d *registry.Domain, stopped func()) (err error) {
 		if change.actions[c.ref] == remove && (c.role != sink || !redelivers) {
 			c.op.DiscardInput()
 		}
-		if op, ok := c.op.(*keyedop.Operator); ok && change.actions[c.ref] == recreate {
-			defer op.KeepMemory()()
+		if keep := x.engine.kinds[c.ref.Kind].keepMemory; keep != nil && change.actions[c.ref] == recreate {
+			defer keep(c.op)()
 		}
 	}
 	_ = x.stopDrained(stopping) // logged; the change is committed and must proceed

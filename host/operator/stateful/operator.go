@@ -92,6 +92,7 @@ type Operator struct {
 	built *model.Node
 	form  *batch.KeyForm // nil if unbranched
 	units []*unit
+	kept  []atomic.Pointer[keptState] // by unit; nil between its start and its end
 	// spec and branching change live, possibly during a step that has left its lane.
 	spec      atomic.Pointer[Spec]
 	branching atomic.Pointer[model.Branch]
@@ -159,6 +160,7 @@ func New(c Config) *Operator {
 		o.form = batch.NewKeyForm(b.StorageName(), b.Schema)
 	}
 	branches := o.Node().Units(o.form != nil)
+	o.kept = make([]atomic.Pointer[keptState], len(branches))
 	for i, b := range branches {
 		o.units = append(o.units, newUnit(o, i, len(branches), b))
 	}

@@ -58,7 +58,7 @@ func (o *Operator) restore(ctx context.Context) (all []*restored, err error) {
 		for g := i; g < batch.KeyGroups; g += len(logs) {
 			r.groups = append(r.groups, uint8(g))
 		}
-		r.state, err = o.units[i].openState(keyed.Config{
+		r.state, err = o.openState(keyed.Config{
 			Layouts: layouts, Form: o.form, Lane: i, Lanes: len(logs), Log: logs[i], MostlyCold: o.spec.Load().MostlyCold,
 		})
 		all = append(all, r)
@@ -83,7 +83,7 @@ func (o *Operator) closeLogs() {
 		o.releaseKept()
 	}
 	for i, log := range o.logs {
-		if o.units[i].kept.Load() == nil {
+		if o.kept[i].Load() == nil {
 			log.Close()
 		}
 	}

@@ -28,32 +28,31 @@ func (o *Operator) KeepMemory() (release func()) {
 
 // Inherit takes what an operator that has ended has kept. It must be called before Start.
 func (o *Operator) Inherit(predecessor *Operator) {
-	for i, old := range predecessor.units[:min(len(o.units), len(predecessor.units))] {
-		o.units[i].kept.Store(old.kept.Swap(nil))
+	for i := range min(len(o.kept), len(predecessor.kept)) {
+		o.kept[i].Store(predecessor.kept[i].Swap(nil))
 	}
 }
 
 func (o *Operator) releaseKept() {
-	for _, u := range o.units {
-		if kept := u.kept.Swap(nil); kept != nil {
+	for i := range o.kept {
+		if kept := o.kept[i].Swap(nil); kept != nil {
 			kept.log.Close()
 		}
 	}
 }
 
-// keepState moves the state and the log of a unit that ends to u.kept, if a successor may use them. The caller
-// holds stateMu.
-func (u *unit) keepState() {
-	o := u.op
+// keepState moves the state and the log of a unit that ends to o.kept, if a successor may use them. The caller
+// holds u.stateMu.
+func (o *Operator) keepState(u *unit) {
 	durable := !u.inFlight && !u.broken && !u.unwritten && o.failed() == nil
 	if o.keepsMemory.Load() && durable && u.state != nil && u.log != nil {
-		u.kept.Store(&keptState{u.state, u.log})
+		o.kept[u.index].Store(&keptState{u.state, u.log})
 	}
 }
 
-// openState returns the state of a unit that starts.
-func (u *unit) openState(c keyed.Config) (*keyed.Tables, error) {
-	kept := u.kept.Swap(nil)
+// openState returns the state of the unit for c.Lane.
+func (o *Operator) openState(c keyed.Config) (*keyed.Tables, error) {
+	kept := o.kept[c.Lane].Swap(nil)
 	if kept == nil {
 		return keyed.Load(c)
 	}

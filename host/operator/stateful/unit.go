@@ -39,9 +39,6 @@ type unit struct {
 	origins origin.Rows
 	bulk    origin.Bulk
 
-	// kept is nil between the start and the end.
-	kept atomic.Pointer[keptState]
-
 	// extension and tracker are nil unless Spec.Extension has made them. They never change.
 	extension Extension
 	tracker   Tracker
@@ -481,7 +478,7 @@ func (u *unit) end(l *lanes.Lane) {
 	}
 	u.flights, u.outbox, u.applied, u.machine, u.step = nil, outbox{}, nil, nil, Step{}
 	u.stateMu.Lock()
-	u.keepState()
+	u.op.keepState(u)
 	u.state = nil
 	if u.extension != nil {
 		u.extension.Close()
