@@ -392,9 +392,13 @@ func (f *Feed) restoreEventTimes(r *stateful.Result) {
 	}
 }
 
+// nanosecondsAt returns a date or timestamp as an event time, in whose range it must be.
 func nanosecondsAt(column arrow.Array, row int) int64 {
 	if dates, ok := column.(*array.Date32); ok {
 		return dates.Value(row).ToTime().UnixNano()
+	}
+	if types.IsWide(column.DataType()) { // it has microseconds
+		return stateful.Times(column)[row] * 1000
 	}
 	return stateful.Times(column)[row]
 }
