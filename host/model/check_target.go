@@ -12,6 +12,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/model/astutil"
+	"github.com/nervix-go/nervix/host/model/defaults"
 	"github.com/nervix-go/nervix/host/model/mirrors"
 	"github.com/nervix-go/nervix/host/model/retired"
 	"github.com/nervix-go/nervix/host/model/sinkid"
@@ -65,7 +66,11 @@ func (n *node) targetTable(def *ast.CreateEmitter, plan *Emitter) *descriptor.Ta
 		column := descriptor.TargetColumn{
 			Name: value.Key.Value, Type: sqlTypeName(field.Type), Nullable: field.Optional,
 		}
-		if at := n.plainField(value.Expr); at != NoField {
+		written := value.Expr
+		if timestamp := defaults.TimestampAsText(written); timestamp != nil && target.Mirrored {
+			written, column.Type, column.AsText = timestamp, sqlScalarNames[types.WideDatetime], true
+		}
+		if at := n.plainField(written); at != NoField {
 			source := inferred[n.input.Field(at).External()]
 			if source.CopyOf != "" && target.Mirrored {
 				column.AsText = source.AsText

@@ -15,6 +15,8 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
 	"github.com/nervix-go/nervix/host/kernel/decimal"
+	"github.com/nervix-go/nervix/host/kernel/temporal"
+	"github.com/nervix-go/nervix/host/kernel/types"
 )
 
 // appendText appends a value that is not null, as Encoder.AppendTexts expects it.
@@ -29,6 +31,9 @@ func appendText(dst []byte, values arrow.Array, row int) []byte {
 	case *array.Decimal128:
 		return decimal.Values(a.Data())[row].Append(dst, int(a.DataType().(*arrow.Decimal128Type).Scale))
 	case *array.Timestamp:
+		if t := temporal.Timestamp(a.Value(row)); types.IsWide(a.DataType()) && !t.Finite() {
+			return t.Append(dst)
+		}
 		return appendTimestamp(dst, a.Value(row).ToTime(a.DataType().(*arrow.TimestampType).Unit))
 	case array.ListLike:
 		return appendList(dst, a, row)
@@ -81,9 +86,9 @@ func appendList(dst []byte, lists array.ListLike, row int) []byte {
 
 // ParseKeys returns a column for each value of some keys. It leaves out the keys with a value
 // that its type cannot hold. The columns are garbage collected.
-func ParseKeys(keys []string, types []arrow.DataType) []arrow.Array {
+func ParseKeys(keys []string, keyTypes []arrow.DataType) []arrow.Array {
 	var builders, trials []array.Builder
-	for _, t := range types {
+	for _, t := range keyTypes {
 		builders = append(builders, array.NewBuilder(memory.DefaultAllocator, t))
 		trials = append(trials, array.NewBuilder(memory.DefaultAllocator, t))
 	}
@@ -121,9 +126,9 @@ func appendParsed(builder array.Builder, text []byte) (ok bool) {
 		b.Append(text)
 		return true
 	case *array.TimestampBuilder:
-		t, err := time.Parse(time.DateTime[:min(len(text), len(time.DateTime))], string(text))
-		b.Append(arrow.Timestamp(t.UnixNano()))
-		return err == nil && time.Unix(0, t.UnixNano()).Equal(t)
+		t, ok := parseTimestamp(string(text), types.IsWide(b.Type()))
+		b.Append(arrow.Timestamp(t))
+		return ok
 	case *array.Decimal128Builder:
 		whole, fraction, _ := strings.Cut(string(text), ".")
 		padding := int(b.Type().(*arrow.Decimal128Type).Scale) - len(fraction)
@@ -135,4 +140,19 @@ func appendParsed(builder array.Builder, text []byte) (ok bool) {
 		return true
 	}
 	return builder.AppendValueFromString(string(text)) == nil
+}
+
+// parseTimestamp reads a canonical text as a DATETIME, or as a WIDE_DATETIME if wide is set. ok is false
+// if that type cannot hold the value.
+func parseTimestamp(text string, wide bool) (_ int64, ok bool) {
+	t, err := time.Parse(time.DateTime[:min(len(text), len(time.DateTime))], text)
+	switch {
+	case !wide:
+		return t.UnixNano(), err == nil && time.Unix(0, t.UnixNano()).Equal(t)
+	case text == "infinity":
+		return int64(temporal.Infinity), true
+	case text == "-infinity":
+		return int64(temporal.MinusInfinity), true
+	}
+	return t.UnixMicro(), err == nil && time.UnixMicro(t.UnixMicro()).Equal(t)
 }

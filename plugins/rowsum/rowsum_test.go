@@ -49,6 +49,9 @@ func TestParseKeys(t *testing.T) {
 		{"BIGINT", arrow.PrimitiveTypes.Int64, "-7", "x"},
 		{"DECIMAL(38,2)", &arrow.Decimal128Type{Precision: 38, Scale: 2}, "-" + strings.Repeat("9", 36) + ".1", "0.001"},
 		{"TIMESTAMP", arrow.FixedWidthTypes.Timestamp_ns, "1969-12-31 23:59:59.000001", "9999-12-31"},
+		{"TIMESTAMP", arrow.FixedWidthTypes.Timestamp_us, "9999-12-31 23:59:59.999999", "2026-03-01 00:00:00.0000001"},
+		{"TIMESTAMP", arrow.FixedWidthTypes.Timestamp_us, "infinity", "0044-03-15 00:00:00+00 BC"},
+		{"TIMESTAMP", arrow.FixedWidthTypes.Timestamp_us, "-infinity", "x"},
 		{"DATE", arrow.FixedWidthTypes.Date32, "0001-01-01", "infinity"},
 		{"BIGINT[]", arrow.ListOf(arrow.PrimitiveTypes.Int64), `["1",null]`, "x"},
 	} {

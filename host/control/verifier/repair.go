@@ -101,7 +101,7 @@ func (r *repairer) write(ctx context.Context, keys []string) (map[string]digest,
 
 func (t *table) columnType(i int) arrow.DataType {
 	at, _ := t.relation.Schema.Index(t.fields[i])
-	return t.relation.Schema.Field(at).Type.Narrowed().Arrow()
+	return t.relation.Schema.Field(at).Type.Arrow()
 }
 
 func (t *table) keyColumns(keys []string) []arrow.Array {

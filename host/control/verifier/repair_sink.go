@@ -14,6 +14,8 @@ import (
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/expr"
+	"github.com/nervix-go/nervix/host/kernel/temporal"
+	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/operator/connector"
 )
@@ -114,6 +116,10 @@ func (s *repairSink) publish(columns []arrow.Array, deleted bool) error {
 	for i, column := range columns {
 		const firstColumn = 2 // see record
 		field := s.schema.Field(firstColumn + i)
+		if types.IsWide(column.DataType()) && field.Type.ID() == arrow.STRING {
+			columns[i] = timestampTexts(column.(*array.Timestamp))
+			continue
+		}
 		converted, distant := expr.ConvertDates(column.Data(), field.Type, memory.DefaultAllocator)
 		if len(distant) > 0 {
 			return errors.New("column " + field.Name + " has a time outside the years 1678 to 2261, which the sink cannot take")
@@ -150,6 +156,19 @@ func (s *repairSink) publish(columns []arrow.Array, deleted bool) error {
 		}
 	}
 	return nil
+}
+
+// timestampTexts converts a WIDE_DATETIME column as the emitter does; see defaults.TimestampAsText.
+func timestampTexts(times *array.Timestamp) arrow.Array {
+	texts := array.NewStringBuilder(memory.DefaultAllocator)
+	for row, t := range times.Values() {
+		if times.IsNull(row) {
+			texts.AppendNull()
+		} else {
+			texts.Append(string(temporal.Timestamp(t).Append(nil)))
+		}
+	}
+	return texts.NewArray()
 }
 
 // record adds new ids, empty payloads and descriptor.DeletedValue to the columns of the table.

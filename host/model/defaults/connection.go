@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/model/astutil"
 	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
@@ -187,14 +188,42 @@ func (x *expansion) columnValues(s *ast.Sink) bool {
 		if x.def.Head().MemberOf != "" && table.MirroredColumn(column).Name != "" {
 			value = schema.Fields[1+table.Inferred.ValueIndex(column)].Name.Name
 		}
-		if !f.Sensitive && table.MirroredColumn(column).CopyOf == "" {
-			s.Values.Entries = append(s.Values.Entries, ast.Value{
-				Key:  ast.Text{Value: cmp.Or(f.ExternalName, string(f.Name.Name)), Span: at.Span},
-				Expr: &ast.Path{Node: at, Scope: ast.ScopeInput, Field: ast.Ident{Name: value, Span: at.Span}},
-			})
+		if f.Sensitive || table.MirroredColumn(column).CopyOf != "" {
+			continue
 		}
+		var written ast.Expr = &ast.Path{Node: at, Scope: ast.ScopeInput, Field: ast.Ident{Name: value, Span: at.Span}}
+		if value == f.Name.Name && f.Type.Scalar == types.WideDatetime && x.mirrorsToSameSystem(table) {
+			written = ast.NewCast(ast.NewCast(written, f.Type), types.Of(types.String))
+		}
+		key := ast.Text{Value: cmp.Or(f.ExternalName, string(f.Name.Name)), Span: at.Span}
+		s.Values.Entries = append(s.Values.Entries, ast.Value{Key: key, Expr: written})
 	}
 	return true
+}
+
+// mirrorsToSameSystem reports whether the emitter copies a mirror's table to the kind of system that it is from.
+func (x *expansion) mirrorsToSameSystem(table *ast.CreateTable) bool {
+	if x.def.Head().MemberOf == "" {
+		return false
+	}
+	source := x.catalog.Client(table)
+	return source != nil && source.Type == x.catalog.Client(x.def).Type
+}
+
+// TimestampAsText returns the timestamp that a value in the emitter of a mirror converts to text, or nil.
+// A sink takes no WIDE_DATETIME, and a key has no column with the source's text, so it is sent as
+//
+//	CAST(CAST(input.ends AS WIDE_DATETIME) AS STRING)
+func TimestampAsText(value ast.Expr) ast.Expr {
+	text, ok := value.(*ast.Cast)
+	if !ok || text.To != types.String {
+		return nil
+	}
+	wide, ok := text.X.(*ast.Cast)
+	if !ok || wide.To != types.WideDatetime {
+		return nil
+	}
+	return wide.X
 }
 
 // WithoutValues returns a copy without VALUES of an emitter that writes all columns of a table or

@@ -28,3 +28,27 @@ func TestMirrorIncludingTypes(t *testing.T) {
 		nodes.Contains(f.t, f.node.Do("VERIFY MIRROR m").Data, `"rows":2,"missing":0,"surplus":0,"different":0`)
 	})
 }
+
+func TestMirrorOfDistantTimestampKeys(t *testing.T) {
+	t.Parallel()
+	onBoth(t, func(f *fixture) {
+		target := mysqlclient.Create(f.t, f.Server)
+		address := target.CreateUser("creator", mysqlclient.SinkGrants, mysqlclient.CreateGrants)
+		f.Exec("CREATE TABLE t (ends datetime(6) PRIMARY KEY, n int); INSERT INTO t VALUES ('2026-03-01', 1)")
+		f.do("CREATE DOMAIN app DIALECT postgres")
+		f.node.Use("app")
+		f.createClient("app", mysqlclient.SourceGrants)
+		f.do("CREATE CLIENT copy TYPE MYSQL CONFIG {'addr' = '"+address+"'}",
+			"CREATE MIRROR m INCLUDING TYPES FROM MYSQL app TO MYSQL copy", "START")
+		awaitCopy := func() {
+			f.awaitRows("SELECT * FROM t", func() ([]map[string]any, error) { return target.Rows("SELECT * FROM t") })
+		}
+		awaitCopy()
+
+		f.Exec("INSERT INTO t VALUES ('9999-12-31 23:59:59.999999', 2), ('1000-01-01', 3); DELETE FROM t WHERE n = 1")
+		awaitCopy()
+		target.Exec("DELETE FROM t WHERE n = 2; INSERT INTO t VALUES ('5000-01-01', 4)")
+		f.do("VERIFY MIRROR m REPAIR")
+		awaitCopy()
+	})
+}

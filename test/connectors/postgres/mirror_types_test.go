@@ -76,10 +76,18 @@ CREATE TABLE recent (at timestamptz PRIMARY KEY); INSERT INTO recent VALUES ('20
 	m.source.query("UPDATE history SET seen = '0001-01-01'")
 	m.awaitCopy("history", "TABLE history")
 
-	// The target gets this key as a DATETIME, so a distant one marks the table.
+	// So does a distant key in a table that had none at first.
 	m.awaitCopy("recent", "TABLE recent")
-	m.source.query("INSERT INTO recent VALUES ('9999-12-31'), ('2026-01-02')")
-	nodes.Eventually(t, "the table is marked", func() bool { return slices.Contains(markedTables(s), "recent") })
-	m.source.query("DELETE FROM recent WHERE at > '9000-01-01'; INSERT INTO recent VALUES ('2026-01-03')")
-	m.awaitCopy("recent", "TABLE recent")
+	const recent = "SELECT * FROM recent ORDER BY at"
+	m.source.query(`INSERT INTO recent VALUES ('9999-12-31 23:59:59.999999+00'), ('infinity'), ('-infinity'),
+  ('0001-01-01 00:00+00'), ('2026-01-02')`)
+	m.awaitCopy("recent", recent)
+	m.source.query("DELETE FROM recent WHERE at = '-infinity'; UPDATE recent SET at = '5000-01-01' WHERE at < '0002-01-01'")
+	m.awaitCopy("recent", recent)
+
+	// A repair inserts and deletes such keys.
+	m.target.query("DELETE FROM recent WHERE at > '2026-01-01'; INSERT INTO recent VALUES ('-infinity'), ('3000-01-01')")
+	m.Exec("d", "VERIFY MIRROR shop REPAIR")
+	nodes.Equal(t, m.target.query(recent), m.source.query(recent))
+	nodes.Eventually(t, "no table is marked", func() bool { return len(markedTables(s)) == 0 })
 }
