@@ -72,7 +72,7 @@ func init() {
 		{"sql_extract(part STRING, t INTERVAL) I64", timePart},
 		{"sql_epoch(unit STRING, t MOMENT) I64", withTimeUnit(unitsSinceEpoch)},
 		{"sql_epoch(unit STRING, t INTERVAL) I64", withTimeUnit(unitsSinceEpoch)},
-		{"sql_date_trunc(unit STRING, t WIDE_DATETIME) WIDE_DATETIME", withTimeUnit(truncateTime)},
+		{"sql_date_trunc(unit STRING, t WIDE_DATETIME) WIDE_DATETIME", withTimeUnit(truncateWideTime)},
 		{"sql_date_trunc(unit STRING, t MOMENT) DATETIME", withTimeUnit(truncateTime)},
 		{"sql_date_trunc(unit STRING, t INTERVAL) INTERVAL", withTimeUnit(func(r *timeRow, unit sqltime.Part) error {
 			return r.setInterval(sqltime.TruncInterval(unit, r.interval(1)), nil)
@@ -149,6 +149,16 @@ func truncateTime(r *timeRow, unit sqltime.Part) error {
 	return r.setTime(sqltime.Trunc(unit, r.time(1)), nil)
 }
 
+// truncateWideTime is truncateTime, but avoids the calendar for the units up to a day.
+func truncateWideTime(r *timeRow, unit sqltime.Part) error {
+	if unit < sqltime.Microsecond || unit > sqltime.Day {
+		return truncateTime(r, unit)
+	}
+	nanos, _ := unit.Interval().Duration()
+	_, excess := temporal.FloorDiv(r.integer(1), nanos/1000)
+	return r.setInteger(r.integer(1)-excess, nil)
+}
+
 func wallTime(r *timeRow) error {
 	zone, err := r.zone(1)
 	return r.setTime(zone.Wall(r.time(0)), err)
@@ -170,7 +180,7 @@ func timestampText(r *timeRow) error {
 // withTimeUnit passes the first argument as a unit that suits the type of the second.
 func withTimeUnit(fn func(*timeRow, sqltime.Part) error) timeFunc {
 	return func(r *timeRow) error {
-		unit := sqltime.FindPart(r.text(0))
+		unit := r.part()
 		if unit.Unit() == sqltime.NoPart || r.is(1, types.Time) && !unit.InTime() {
 			return sqltime.ErrPart
 		}
@@ -197,7 +207,7 @@ var partsWithoutZero = []sqltime.Part{sqltime.Year, sqltime.ISOYear, sqltime.Cen
 
 func timePart(r *timeRow) error {
 	var value float64
-	switch part := sqltime.FindPart(r.text(0)); {
+	switch part := r.part(); {
 	case r.is(1, types.Interval) && part.InInterval(), r.is(1, types.Time) && part.InTime():
 		value = part.OfInterval(r.interval(1))
 	case r.is(1, types.Interval), r.is(1, types.Time), part == sqltime.NoPart:

@@ -117,6 +117,9 @@ type timeRow struct {
 	zoneName []byte
 	lastZone calendar.Zone
 	lastStep localStep
+	// partName is the name for which lastPart was looked up.
+	partName []byte
+	lastPart sqltime.Part
 }
 
 // fail rejects the row unless err is nil.
@@ -176,6 +179,15 @@ func (r *timeRow) zone(i int) (calendar.Zone, error) {
 		r.zoneName, r.lastZone = name, zone
 	}
 	return r.lastZone, nil
+}
+
+// part returns the part or unit that the first argument names, or sqltime.NoPart.
+func (r *timeRow) part() sqltime.Part {
+	name := r.text(0)
+	if r.partName == nil || !bytes.Equal(name, r.partName) {
+		r.partName, r.lastPart = name, sqltime.FindPart(name)
+	}
+	return r.lastPart
 }
 
 func (r *timeRow) setInteger(n int64, err error) error {
