@@ -43,11 +43,12 @@ var (
 	errInterval = unparsable("the text is not an interval such as 1 day 02:30:00 or P1DT2H30M")
 )
 
-// shortIntervals rewrites the forms of standard SQL, and terms without spaces or a leading zero.
+// shortIntervals rewrites the forms of standard SQL, and terms with unusual spaces or no leading zero.
 var shortIntervals = []struct {
 	syntax *regexp.Regexp
 	terms  string
 }{
+	{regexp.MustCompile(`(^| )([+-]) +(\d)`), "$1$2$3"},
 	{regexp.MustCompile(`^([+-]?)(\d+)-(0?\d|1[01])( |$)`), "$1$2 y $1$3 mon$4"},
 	{regexp.MustCompile(`(^| )([+-]?\d+) +([+-]?\d+:)`), "$1$2 d $3"},
 	{regexp.MustCompile(`(^| )\.(\d)`), "${1}0.$2"},

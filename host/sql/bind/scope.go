@@ -103,8 +103,10 @@ func (s *scope) keyIndexes() []int {
 	var byValue listIndex[binding]
 	for _, part := range s.key {
 		at := findValue(&byValue, s.bindings, part)
-		if at < 0 && part.Is(types.Date) { // its midnight identifies a date too
-			at = findValue(&byValue, s.bindings, plan.Operation(plan.OpCast, plan.TypeOf(types.Datetime), part))
+		for _, timestamp := range []types.Scalar{types.Datetime, types.WideDatetime} {
+			if at < 0 && part.Is(types.Date) { // its midnight identifies a date too
+				at = findValue(&byValue, s.bindings, plan.Operation(plan.OpCast, plan.TypeOf(timestamp), part))
+			}
 		}
 		indexes = append(indexes, at)
 	}

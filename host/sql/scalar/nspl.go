@@ -42,6 +42,7 @@ func (b *Builder) NSPL(e *plan.Expr, column func(*plan.Column) ast.Expr) ast.Exp
 		return b.NSPL(e.Args[0], column)
 	}
 	b.rejectDistantConstant(e)
+	e = b.withoutDateCasts(e)
 	if _, compares := e.Op.Mirror(); compares || e.Op == plan.OpIn {
 		if needsOrdinals(e) {
 			e = e.MapArgs(func(arg *plan.Expr) *plan.Expr { return b.Fold(ordinal(arg)) })

@@ -264,22 +264,40 @@ func (a aggregation) pgPercentile() *plan.Expr {
 	key := a.written.Order[0]
 	isDiscrete := a.written.Function == "percentile_disc"
 	// The sort key of a jsonb or char(n) is a text, from which the value cannot be restored.
-	if t := pgTypeOf(key.Value.Type); !t.isNumber() && !(isDiscrete && (t.isMoment() || t == "interval")) {
+	t := pgTypeOf(key.Value.Type)
+	if !t.isNumber() && t != "interval" && !(isDiscrete && t.isMoment()) {
 		a.rejectPostgresCall(a.written.Function, []*plan.Expr{key.Value})
 	}
-	if isDiscrete {
-		if IsRandom(key.Value) && key.Value.Type.Optional { // the count would see other nulls than the list
-			a.RejectInPostgres("percentile_disc of nullable random values", "select them in a subquery")
-		}
-		// PostgreSQL rounds the position up as a float. For 0.28 of 25 rows, quantile_disc takes another row.
-		restrict(&a.written, plan.IsNotNull(key.Value))
-		count := a.Cast(a.compute("count", key.Value), pgTypes["float8"])
-		position := a.Cast(a.Function("ceil", a.Operator("*", count, floatLiteral(value, types.F64))), pgTypes["int8"])
-		return a.index(a.compute("list", key.Value), a.Function("greatest", position, plan.Integer(1)))
+	if !isDiscrete && t != "interval" {
+		key.Value = a.pgCoerce(key.Value, "float8")
+		a.written.Order = []plan.SortKey{key}
+		return a.pgFiniteOnly(key.Value, a.compute(a.written.Function, fraction))
 	}
-	key.Value = a.pgCoerce(key.Value, "float8")
-	a.written.Order = []plan.SortKey{key}
-	return a.pgFiniteOnly(key.Value, a.compute(a.written.Function, fraction))
+
+	// The other forms pick from the sorted list of the values.
+	if IsRandom(key.Value) && key.Value.Type.Optional { // the count would see other nulls than the list
+		a.RejectInPostgres(a.written.Function+" of nullable random values", "select them in a subquery")
+	}
+	restrict(&a.written, plan.IsNotNull(key.Value))
+	count := a.Cast(a.compute("count", key.Value), pgTypes["float8"])
+	sorted, share := a.compute("list", key.Value), floatLiteral(value, types.F64)
+	if !isDiscrete {
+		return a.pgInterpolate(sorted, a.Operator("*", a.Operator("-", count, plan.Integer(1)), share))
+	}
+	// PostgreSQL rounds the position up as a float. For 0.28 of 25 rows, quantile_disc takes another row.
+	position := a.Cast(a.Function("ceil", a.Operator("*", count, share)), pgTypes["int8"])
+	return a.index(sorted, a.Function("greatest", position, plan.Integer(1)))
+}
+
+// pgInterpolate returns the interval at a position in a list. The position is a float, and counts from 0.
+func (a aggregation) pgInterpolate(intervals, position *plan.Expr) *plan.Expr {
+	element := func(at *plan.Expr) *plan.Expr {
+		return a.index(intervals, a.Operator("+", a.Cast(at, pgTypes["int8"]), plan.Integer(1)))
+	}
+	below := a.Function("floor", position)
+	low, high := element(below), element(a.Function("ceil", position))
+	step := a.Operator("*", a.Operator("-", high, low), a.Operator("-", position, below))
+	return a.Operator("+", low, step)
 }
 
 // pgMode returns the most frequent value. Among several, it is the first in the order of WITHIN GROUP.

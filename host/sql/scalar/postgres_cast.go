@@ -136,7 +136,9 @@ func (b *Builder) pgCast(x *plan.Expr, to plan.Type) *plan.Expr {
 		return b.pgInstant(b.pgLocal(x))
 	case from.isMoment() && target == "timestamp":
 		return b.pgLocal(x)
-	case from.isMoment() && target == "date", isTimestamp(x) && target == "time":
+	case isTimestamp(x) && target == "time":
+		return b.nullIfInfinite(x, func(x *plan.Expr) *plan.Expr { return b.Cast(b.pgLocal(x), to) })
+	case from.isMoment() && target == "date":
 		return b.Cast(b.pgLocal(x), to)
 	}
 	b.RejectInPostgres(fmt.Sprintf("a cast from %s to %s", from, target), "")

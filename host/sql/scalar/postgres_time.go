@@ -149,11 +149,10 @@ var zoneParts = map[string]int64{"timezone": 1e6, "timezone_minute": 60e6, "time
 
 // pgExtract returns a numeric, which has decimal places down to microseconds.
 func pgExtract(b *Builder, args []*plan.Expr) *plan.Expr {
-	t := args[1]
-	if isWide(t) && !isGrowingPart(args[0]) {
-		return b.let(plan.OnlyIf(b.isFinite(t), t), func(t *plan.Expr) *plan.Expr { return b.pgPart(args[0], t) })
+	if isGrowingPart(args[0]) {
+		return b.pgPart(args[0], args[1])
 	}
-	return b.pgPart(args[0], t)
+	return b.nullIfInfinite(args[1], func(t *plan.Expr) *plan.Expr { return b.pgPart(args[0], t) })
 }
 
 func isGrowingPart(name *plan.Expr) bool {

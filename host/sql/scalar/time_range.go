@@ -66,6 +66,7 @@ func (b *Builder) comparableTimes(args []*plan.Expr) []*plan.Expr {
 	if slices.ContainsFunc(args, isOther) || !slices.ContainsFunc(args, isTimestamp) {
 		return args
 	}
+	args = b.withNarrowClock(args)
 	if comparesWide(args) {
 		return b.Unify(args...)
 	}

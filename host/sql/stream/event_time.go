@@ -14,6 +14,10 @@ import (
 
 // timeOf reports whether a value bounds the event time, and how.
 func (s *stream) timeOf(e *plan.Expr) (t plan.EventTime, ok bool) {
+	// A union with dates widens an event time. The nanoseconds that it drops move no row to another window.
+	if e.Op == plan.OpCast && e.Is(types.WideDatetime) {
+		e = e.Args[0]
+	}
 	base, ns := scalar.SplitShift(e)
 	t, ok = s.times[base.Column]
 	t.Offset -= ns

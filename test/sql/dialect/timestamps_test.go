@@ -237,3 +237,66 @@ func TestSinksWriteTimestampsOfAllYears(t *testing.T) {
 	slices.Sort(got)
 	nodes.Equal(t, strings.Join(got, " "), "0001-01-01T00:00:00+00:00 2026-03-01T09:30:00.250+00:00 infinity")
 }
+
+func TestViewsFollowAClockThatIsCenturiesAway(t *testing.T) {
+	p := newPair(t)
+	p.run("CREATE TABLE t (at timestamptz PRIMARY KEY, day date)")
+	p.run("INSERT INTO t VALUES ('infinity', '9999-12-31'), ('-infinity', '0001-01-01')")
+	p.run("INSERT INTO t VALUES ('0001-01-01', NULL), ('9999-12-31', NULL)")
+	for _, years := range []int{-2000, -1000, -301, -120, 120, 250, 1000, 7000} {
+		// A row lies on each side of the limit, and its distance exceeds the duration of the test.
+		limit := time.Now().AddDate(years, 0, 0)
+		for _, days := range []int{-3, 3} {
+			day := quote(limit.AddDate(0, 0, days).Format(time.DateOnly))
+			p.run("INSERT INTO t VALUES (" + day + ", " + day + ")")
+		}
+		for _, condition := range []string{"at > now() + ¤", "now() + ¤ >= at", "day > current_date + ¤"} {
+			condition = strings.Replace(condition, "¤", fmt.Sprintf("interval '%d years'", years), 1)
+			p.theirs.Run("CREATE VIEW v AS SELECT at FROM t WHERE " + condition)
+			p.ours.Run("CREATE MATERIALIZED VIEW v AS SELECT at FROM t WHERE " + condition)
+			p.expectEqual(t, "SELECT * FROM v ORDER BY 1", condition)
+			p.expectEqual(t, "SELECT at FROM t WHERE "+condition+" ORDER BY 1", condition)
+			p.run("DROP VIEW v")
+		}
+	}
+}
+
+// Release 0.6 had only narrow timestamps. Its scripts depend on these properties of views.
+func TestWideTimestampsKeepThePropertiesOfViews(t *testing.T) {
+	w := nodes.NewWorkspace(t)
+	conn := pgclient.CreateDatabase(t, w.Serve("--default-dialect=postgres"), "shop")
+	conn.Run("CREATE TABLE t (id int PRIMARY KEY, at timestamptz NOT NULL, day date NOT NULL)")
+
+	// The midnight of a date is a key like the date.
+	conn.Run("CREATE VIEW daily AS SELECT day::timestamp AS midnight, count(*) AS n FROM t GROUP BY day")
+	nodes.Contains(t, conn.Run("DESCRIBE VIEW daily"), "key: midnight")
+
+	// The parts of a required time are required.
+	conn.Run("CREATE VIEW parts AS SELECT id, extract(hour FROM at)::int, date_part('dow', day), at::time FROM t")
+	if described := conn.Run("DESCRIBE VIEW parts"); strings.Contains(described, "nullable=yes") {
+		t.Errorf("a column is nullable: %s", described)
+	}
+
+	// A union of event times closes windows, also if one of them is a date.
+	w.Write("times.ndjson", `{"at":"2026-03-01T23:59:59.9999999Z"}`+"\n"+`{"at":"2026-03-05T00:00:00Z"}`+"\n")
+	w.Write("days.ndjson", `{"day":"2026-03-01"}`+"\n"+`{"day":"2026-03-02"}`+"\n"+`{"day":"2026-03-06"}`+"\n")
+	conn.Run(`BEGIN;
+		CREATE TABLE times (at timestamptz, WATERMARK FOR at AS at) FROM FILE 'times.ndjson' FOLLOW DECODE JSON;
+		CREATE TABLE days (day date, WATERMARK FOR day AS day) FROM FILE 'days.ndjson' FOLLOW DECODE JSON;
+		CREATE MATERIALIZED VIEW events AS SELECT at FROM times UNION ALL SELECT day FROM days;
+		CREATE MATERIALIZED VIEW midnights AS SELECT day::timestamp AS at FROM days;
+		COMMIT`)
+	nodes.Eventually(t, "the rows are stored", func() bool {
+		return conn.Run("SELECT (SELECT count(*) FROM events) + (SELECT count(*) FROM midnights)") == "8"
+	})
+
+	// Views that start from stored rows take their event times from the wide columns.
+	for input, want := range map[string]string{"events": "03-01 2,03-02 1", "midnights": "03-01 1,03-02 1"} {
+		conn.Run("CREATE MATERIALIZED VIEW counted_" + input + " AS SELECT window_start, count(*) AS n " +
+			"FROM TUMBLE(" + input + ", at, interval '1 day') GROUP BY 1 EMIT FINAL")
+		nodes.Eventually(t, "two windows of "+input+" are closed", func() bool {
+			const windows = "SELECT string_agg(to_char(window_start, 'MM-DD ') || n, ',' ORDER BY window_start) FROM counted_"
+			return conn.Run(windows+input) == want
+		})
+	}
+}

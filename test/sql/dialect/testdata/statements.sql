@@ -127,6 +127,8 @@ SELECT round(stddev(x), 12), round(stddev_pop(x * 0.7), 12), var_pop(x::float8) 
 SELECT percentile_cont(0.25) WITHIN GROUP (ORDER BY x), percentile_cont(0.25) WITHIN GROUP (ORDER BY x DESC) FROM generate_series(1, 10) x
 SELECT percentile_disc(0.3) WITHIN GROUP (ORDER BY x), percentile_disc(0.3) WITHIN GROUP (ORDER BY x DESC), percentile_disc(0) WITHIN GROUP (ORDER BY x DESC) FROM generate_series(1, 10) x
 SELECT n, percentile_disc(0.28) WITHIN GROUP (ORDER BY x), percentile_disc(0.7) WITHIN GROUP (ORDER BY x) FROM generate_series(1, 50) n, generate_series(1, 50) x WHERE x <= n GROUP BY n ORDER BY n
+SELECT n, percentile_cont(0.5) WITHIN GROUP (ORDER BY v), percentile_cont(0.37) WITHIN GROUP (ORDER BY v DESC), percentile_cont(1) WITHIN GROUP (ORDER BY v) FROM generate_series(1, 12) n, generate_series(1, n) x, LATERAL (SELECT make_interval(0, x % 3, 0, x, nullif(x * x, 1), 0, x / 8.0) v) s GROUP BY n ORDER BY n
+SELECT interval '1 month - 1 day', interval '- 3 hours + 5 minutes', interval '1 day - 02:00'
 SELECT percentile_cont(-0.5) WITHIN GROUP (ORDER BY x) FROM generate_series(1, 2) x
 SELECT cos(pi() / 2), sin(pi()), tan(pi() / 2), acos(0.999999999), atan2(-1, -1), log(1000::float8)
 

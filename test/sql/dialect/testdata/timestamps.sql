@@ -29,6 +29,16 @@ SELECT now() + interval '1000 years' > '3000-01-01', to_timestamp(253402300799),
 PREPARE by_start (timestamptz) AS SELECT id FROM terms WHERE starts = $1
 EXECUTE by_start ('-infinity')
 
+-- The date of an infinity can be compared, also in views that follow the clock. Its time of day is null.
+SELECT id, starts::date < '1600-01-01', ends::date >= date '3000-01-01', ends::date = '3000-01-01 10:00', starts::date <> ends::date, ends::date IN ('2026-03-02', '3000-01-01'), ends::date IS NULL FROM terms ORDER BY id, starts
+SELECT id, date(ends) > starts, ends::date + interval '1 month - 1 day', ends::date::timestamptz, starts::time, ends::time FROM terms ORDER BY id, starts
+SELECT ends::date, ends::date > '2500-01-01' FROM terms WHERE isfinite(ends) GROUP BY ends::date HAVING ends::date < '9000-01-01' ORDER BY 1
+CREATE VIEW running AS SELECT id, starts FROM terms WHERE current_date BETWEEN starts::date AND ends::date
+CREATE VIEW ending AS SELECT id, starts FROM terms WHERE ends::date >= date_trunc('month', current_date) OR starts::date = current_date
+TABLE running ORDER BY 1, 2
+TABLE ending ORDER BY 1, 2
+DROP VIEW running, ending
+
 -- now() has more digits than a column.
 BEGIN; INSERT INTO terms (id, starts) VALUES (9, now()); SELECT id FROM terms WHERE starts = now() AND starts <= now() AND starts >= now()
 ROLLBACK
