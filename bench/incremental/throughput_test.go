@@ -102,12 +102,16 @@ func (t *testbed) compare(c comparison) outcome {
 	return o
 }
 
+// mergeDelay exceeds the time after which a node merges the rows that it has logged.
+const mergeDelay = 31 * time.Second
+
 // prepare returns a system that has the given tables, and has read each of them once.
 func (t *testbed) prepare(system string, tables []string) *run {
 	if t.runs[system] == nil {
 		t.runs[system] = t.start(system)
 	}
 	r := t.runs[system]
+	var mergedAt time.Time
 	for _, name := range tables {
 		if t.loaded[[2]string{system, name}] {
 			continue
@@ -118,9 +122,12 @@ func (t *testbed) prepare(system string, tables []string) *run {
 		r.load(table)
 		if system == postgresPeer {
 			r.query("VACUUM " + name) // otherwise autovacuum would run during a measurement
+		} else {
+			mergedAt = time.Now().Add(mergeDelay) // and so would that merge
 		}
 		r.query("SELECT sum(id) FROM " + name)
 	}
+	time.Sleep(time.Until(mergedAt))
 	return r
 }
 
