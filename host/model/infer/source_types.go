@@ -24,7 +24,7 @@ const (
 	CommonTypesWithWarning
 	// SourceTypes chooses PostgresType, for INCLUDING TYPES.
 	SourceTypes
-	// SourceTypesForTarget is SourceTypes for a mirror with a target. A timestamp key that the connector
+	// SourceTypesForTarget is SourceTypes for a mirror into another system. A timestamp key that the connector
 	// describes as text, because it has a value such as the year 9999, stays text so that the target gets it.
 	SourceTypesForTarget
 )
@@ -46,7 +46,10 @@ func (choice TypeChoice) Apply(source descriptor.SourceTable) descriptor.SourceT
 	for i := range source.Columns {
 		c := &source.Columns[i]
 		typed, usable := usableType(*c, slices.Contains(source.Key, c.Name))
-		usable = usable || choice == SourceTypes && typed.Type.Scalar.Timestamp()
+		if !usable && choice == SourceTypes && typed.Type.Scalar.Timestamp() {
+			// The connector describes a key as text once it has a distant value, but this column holds that.
+			c.Type, usable = "TIMESTAMP", true
+		}
 		c.HasPostgresType = usable && choice >= SourceTypes
 		switch {
 		case c.HasPostgresType && typed.Type.Leaf().Integer(): // sinks get the narrow values too

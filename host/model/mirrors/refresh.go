@@ -114,7 +114,7 @@ func Refresh(d Domain, mirror *ast.CreateMirror, request Request, validator Vali
 
 func (r *refresh) typeChoice() infer.TypeChoice {
 	choice := infer.ChoiceFor(r.Dialect, r.mirror.IncludingTypes)
-	if choice == infer.SourceTypes && r.mirror.Target != nil {
+	if choice == infer.SourceTypes && r.sides.hasTarget && !r.sides.copiesTypes {
 		return infer.SourceTypesForTarget
 	}
 	return choice

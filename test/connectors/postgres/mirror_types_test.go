@@ -85,9 +85,14 @@ CREATE TABLE recent (at timestamptz PRIMARY KEY); INSERT INTO recent VALUES ('20
 	m.source.query("DELETE FROM recent WHERE at = '-infinity'; UPDATE recent SET at = '5000-01-01' WHERE at < '0002-01-01'")
 	m.awaitCopy("recent", recent)
 
+	// The keys stay timestamps.
+	nodes.Contains(t, s.Do("ALTER MIRROR shop REFRESH").Text, "nothing changed")
+	m.AwaitResponse("d", `SELECT count(*) + 40 FROM shop_recent, shop_history
+  WHERE at - interval '1 day' > '9000-01-01' AND NOT isfinite(ends)`, "42")
+
 	// A repair inserts and deletes such keys.
 	m.target.query("DELETE FROM recent WHERE at > '2026-01-01'; INSERT INTO recent VALUES ('-infinity'), ('3000-01-01')")
-	m.Exec("d", "VERIFY MIRROR shop REPAIR")
+	nodes.Contains(t, verified(s, "REPAIR"), "recent 5 4 2 0")
 	nodes.Equal(t, m.target.query(recent), m.source.query(recent))
 	nodes.Eventually(t, "no table is marked", func() bool { return len(markedTables(s)) == 0 })
 }
