@@ -185,6 +185,9 @@ func checkQueries(t *testing.T, n *nodes.Node, domain string, queries []recorded
 		var names, types []string
 		for _, f := range r.FieldDescriptions {
 			name := c.Run(fmt.Sprintf("SELECT pg_catalog.format_type(%d, %d)", f.DataTypeOID, f.TypeModifier))
+			if name == "bpchar" { // as in PostgreSQL; the releases wrongly named the type whose length is 1
+				name = "character"
+			}
 			names = append(names, f.Name)
 			types = append(types, f.Name+"|"+name)
 		}
