@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -22,7 +23,7 @@ import (
 )
 
 func TestInstallingADefinitionAllocatesAsOftenAmongManyTables(t *testing.T) {
-	const few, many, repeats = 10, 300, 5
+	const few, many, repeats = 10, 300, 21
 	statements := []string{
 		"CREATE TABLE added (k BIGINT PRIMARY KEY, v BIGINT)",
 		"CREATE VIEW total AS SELECT v, count(*) AS n FROM t1 GROUP BY v",
@@ -46,13 +47,14 @@ func TestInstallingADefinitionAllocatesAsOftenAmongManyTables(t *testing.T) {
 			return step.Mutation(d, 1)
 		}
 
-		// The least of several counts omits the background work of the store.
+		// High counts include background work of the store, and a rare low one lacks work that ends later.
+		// So this takes the count a third of the way up.
 		measure := func(size int) map[string]uint64 {
 			for ; tables < size; tables++ {
 				n.must(n.apply(plan(fmt.Sprintf("CREATE TABLE t%d (k BIGINT PRIMARY KEY, v BIGINT)", tables))))
 			}
 			pass(time.Second)
-			least := make(map[string]uint64)
+			counts := make(map[string][]uint64)
 			for i := range repeats * len(statements) {
 				statement := statements[i%len(statements)]
 				mutation := plan(statement)
@@ -61,11 +63,14 @@ func TestInstallingADefinitionAllocatesAsOftenAmongManyTables(t *testing.T) {
 				n.must(n.apply(mutation))
 				pass(time.Millisecond)
 				runtime.ReadMemStats(&after)
-				if count := after.Mallocs - before.Mallocs; i < len(statements) || count < least[statement] {
-					least[statement] = count
-				}
+				counts[statement] = append(counts[statement], after.Mallocs-before.Mallocs)
 			}
-			return least
+			typical := make(map[string]uint64)
+			for statement, all := range counts {
+				slices.Sort(all)
+				typical[statement] = all[repeats/3]
+			}
+			return typical
 		}
 
 		amongFew, amongMany := measure(few), measure(many)
