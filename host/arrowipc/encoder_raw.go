@@ -39,6 +39,8 @@ func (e *Encoder) finish(rows int) ([][]byte, int, error) {
 	}
 	b := e.b
 	b.Reset()
+
+	// Describe the buffers and the fields. FlatBuffers builds each vector from its end.
 	body := int64(0)
 	for _, c := range e.columns {
 		body += int64(padded(len(c)))
@@ -60,6 +62,8 @@ func (e *Encoder) finish(rows int) ([][]byte, int, error) {
 		b.PrependInt64(int64(e.nodes[i].Rows))
 	}
 	nodes := b.EndVector(len(e.nodes))
+
+	// Build the RecordBatch message.
 	b.StartObject(5)
 	b.PrependInt64Slot(0, int64(rows), 0)
 	b.PrependUOffsetTSlot(1, nodes, 0)
@@ -67,6 +71,8 @@ func (e *Encoder) finish(rows int) ([][]byte, int, error) {
 	header := b.EndObject()
 	finishMessage(b, headerRecordBatch, header, body)
 	e.head = appendEnvelope(e.head[:0], b.FinishedBytes())
+
+	// The body follows it without a copy, with each buffer padded.
 	e.parts = append(e.parts[:0], e.head)
 	for _, c := range e.columns {
 		if len(c) == 0 {
@@ -105,7 +111,8 @@ var zeros [bufferAlign]byte
 // EndOfStream is the mark after the last message of a stream.
 var EndOfStream = []byte{0xFF, 0xFF, 0xFF, 0xFF, 0, 0, 0, 0}
 
-// AsBytes views numbers as their bytes in memory, for EncodeRaw. Arrow IPC is little-endian, and so is every machine Nervix runs on.
+// AsBytes views numbers as their bytes in memory, for EncodeRaw. Arrow IPC is little-endian,
+// and so is every machine that Nervix runs on.
 func AsBytes[T int32 | int64 | uint64](v []T) []byte {
 	if len(v) == 0 {
 		return nil

@@ -97,8 +97,8 @@ func (c *pointCatalog) loadPoint(serial uint64) error {
 	return nil
 }
 
-// holdUnlisted gives the points with damaged manifests all files in some directories that nothing else
-// uses. Those may be theirs, so they are erased only with these points.
+// holdUnlisted assigns the unused files in some directories to the points with damaged manifests. Such a file
+// may belong to one of those points, so it is erased only with them.
 func (c *pointCatalog) holdUnlisted(live map[fileID]bool, dirs ...string) error {
 	f := &c.files
 	damaged := slices.DeleteFunc(c.storedLocked(), func(p *storedPoint) bool { return p.damage == nil })
