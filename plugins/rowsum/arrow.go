@@ -14,6 +14,7 @@ import (
 	"github.com/apache/arrow-go/v18/arrow/decimal128"
 	"github.com/apache/arrow-go/v18/arrow/memory"
 
+	"github.com/nervix-go/nervix/host/expr/sqltime"
 	"github.com/nervix-go/nervix/host/kernel/decimal"
 	"github.com/nervix-go/nervix/host/kernel/temporal"
 	"github.com/nervix-go/nervix/host/kernel/types"
@@ -35,6 +36,10 @@ func appendText(dst []byte, values arrow.Array, row int) []byte {
 			return t.Append(dst)
 		}
 		return appendTimestamp(dst, a.Value(row).ToTime(a.DataType().(*arrow.TimestampType).Unit))
+	case *array.Time64:
+		return temporal.Time(a.Value(row)).Append(dst)
+	case *array.MonthDayNanoInterval:
+		return temporal.Interval(a.Value(row)).Append(dst)
 	case array.ListLike:
 		return appendList(dst, a, row)
 	}
@@ -129,6 +134,10 @@ func appendParsed(builder array.Builder, text []byte) (ok bool) {
 		t, ok := parseTimestamp(string(text), types.IsWide(b.Type()))
 		b.Append(arrow.Timestamp(t))
 		return ok
+	case *array.MonthDayNanoIntervalBuilder:
+		value, err := sqltime.ParseInterval(text, true)
+		b.Append(arrow.MonthDayNanoInterval(value))
+		return err == nil
 	case *array.Decimal128Builder:
 		whole, fraction, _ := strings.Cut(string(text), ".")
 		padding := int(b.Type().(*arrow.Decimal128Type).Scale) - len(fraction)

@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/nervix-go/nervix/host/expr/sqltime"
 )
 
 // scalarKind groups the SQL types whose texts are normalized alike.
@@ -20,12 +22,16 @@ const (
 	kindReal
 	kindDouble
 	kindBool
-	kindTime
+	kindDate
+	kindTimestamp
+	kindTimeOfDay
+	kindInterval
 )
 
 var scalarKinds = map[string]scalarKind{
 	"BIGINT": kindExact, "DECIMAL": kindExact, "REAL": kindReal, "DOUBLE": kindDouble, "BOOLEAN": kindBool,
-	"DATE": kindTime, "TIMESTAMP": kindTime, "SMALLINT": kindExact, "INTEGER": kindExact,
+	"DATE": kindDate, "TIMESTAMP": kindTimestamp, "SMALLINT": kindExact, "INTEGER": kindExact,
+	"TIME": kindTimeOfDay, "INTERVAL": kindInterval,
 }
 
 type valueType struct {
@@ -73,8 +79,16 @@ func (k scalarKind) appendCanonical(dst, text []byte) []byte {
 		if value, err := strconv.ParseBool(string(text)); err == nil {
 			return strconv.AppendBool(dst, value)
 		}
-	case kindTime:
-		return appendTime(dst, text)
+	case kindDate, kindTimestamp:
+		return k.appendTime(dst, text)
+	case kindTimeOfDay:
+		if value, err := sqltime.ParseTime(text); err == nil {
+			return value.Append(dst)
+		}
+	case kindInterval:
+		if value, err := sqltime.ParseInterval(text, true); err == nil {
+			return value.Append(dst)
+		}
 	case kindText:
 	}
 	return append(dst, text...)
@@ -107,16 +121,16 @@ func appendFloat(dst, text []byte, bits int) []byte {
 }
 
 // appendTime appends a date in UTC, and the time of day unless that is midnight.
-func appendTime(dst, text []byte) []byte {
+func (k scalarKind) appendTime(dst, text []byte) []byte {
+	t, err := k.parseTime(text)
+	if err == nil && t.Year() >= 1 && t.Year() <= 9999 {
+		text = appendTimestamp(make([]byte, 0, len(time.RFC3339Nano)), t)
+	}
+
+	// The rest also applies to what only a server can read, such as MySQL's 0000-00-00 00:00:00.000.
 	const dateBytes = len(time.DateOnly)
 	if len(text) < len(time.DateTime) || text[dateBytes] != ' ' && text[dateBytes] != 'T' {
 		return append(dst, text...)
-	}
-	if sign := text[len(text)-len("+00:00")]; sign == '+' || sign == '-' {
-		t, err := time.Parse(time.RFC3339, string(text[:dateBytes])+"T"+string(text[dateBytes+1:]))
-		if err == nil {
-			return appendTime(dst, t.UTC().AppendFormat(nil, time.RFC3339Nano))
-		}
 	}
 	dst = append(dst, text[:dateBytes]...)
 	clock := bytes.TrimSuffix(text[dateBytes+1:], []byte("Z"))
@@ -125,4 +139,12 @@ func appendTime(dst, text []byte) []byte {
 		return dst
 	}
 	return append(append(dst, ' '), clock...)
+}
+
+// parseTime reads a date or timestamp as a table does.
+func (k scalarKind) parseTime(text []byte) (time.Time, error) {
+	if k == kindDate {
+		return sqltime.ParseFieldDate(text)
+	}
+	return sqltime.ParseFieldInstant(text)
 }

@@ -51,8 +51,9 @@ func NewEncoder(scan descriptor.ChecksumScan) *Encoder {
 	return e
 }
 
-// AppendTexts appends the entry of a row. A nil value is null, a BLOB is its bytes, and a time is in
-// UTC. A list is JSON, with BLOBs in base64. Values beyond the encoder's columns are ignored.
+// AppendTexts appends the entry of a row. A nil value is null, a BLOB is its bytes, and a time has
+// any spelling that a table accepts. A list is JSON, with BLOBs in base64. Values beyond the encoder's
+// columns are ignored.
 func (e *Encoder) AppendTexts(dst []byte, values [][]byte) []byte {
 	row := e.row[:0]
 	for i := range e.types {
@@ -86,6 +87,8 @@ func (e *Encoder) appendColumn(row []byte, i int, text []byte) []byte {
 		return AppendValue(row, []byte("[]"))
 	case text == nil, t == valueType{kind: kindText}:
 		return AppendValue(row, text)
+	case len(text) == 0 && t == valueType{kind: kindTimestamp}: // a table reads it as null
+		return AppendValue(row, nil)
 	case t == valueType{kind: kindExact}:
 		return AppendValue(row, trimFraction(text))
 	}

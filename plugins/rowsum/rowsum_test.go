@@ -40,6 +40,32 @@ func TestSpellings(t *testing.T) {
 	}
 }
 
+func TestTimeSpellings(t *testing.T) {
+	for _, c := range []struct{ sqlType, canonical, others string }{
+		{"TIMESTAMP", "2024-05-04 23:02:03", "2024-05-05 01:02:03+02|2024-05-05T01:02:03+0200|2024-05-04 20:02:03 -03:00"},
+		{"TIMESTAMP", "2021-05-05 10:00:00", "2021-05-05 10:00|2021-05-05t10:00:00z| 2021-05-05 10:00UTC|2021/5/5 10:00"},
+		{"TIMESTAMP", "2021-05-05 10:00:00", "2021-05-05 12:00:00 Europe/Berlin"},
+		{"TIMESTAMP", "9999-12-31 23:00:00.5", "9999-12-31 20:00:00.50 -03:00|9999-12-31 20:00:00.5-03"},
+		{"TIMESTAMP", "0001-01-01", "0001-01-01 02:00+02|0001-01-01T00:00:00Z"},
+		{"TIMESTAMP", "0000-00-00", "0000-00-00 00:00:00.000"},
+		{"TIMESTAMP", "0044-03-15 00:00:00 BC", "0044-03-15 00:00:00 BC"},
+		{"TIME", "09:30:00", "09:30|9:30:00.000000"},
+		{"INTERVAL", "1 day 02:00:00", "1 day 2 hours"},
+		{"INTERVAL", "1 year 2 months -3 days -00:00:01.5", "14 months -3 days -1.5 seconds"},
+		{"DATE", "2024-05-05", "2024/5/5|2024-05-05T00:00:00Z|2024-05-05 01:02:03+02"},
+	} {
+		for text := range strings.SplitSeq(c.canonical+"|"+c.others, "|") {
+			if got := parseType(c.sqlType).appendCanonical(nil, []byte(text)); string(got) != c.canonical {
+				t.Errorf("the %s %q becomes %q, want %q", c.sqlType, text, got, c.canonical)
+			}
+		}
+	}
+	e := encoderFor("TIMESTAMP")
+	if string(e.AppendTexts(nil, [][]byte{{}})) != string(e.AppendTexts(nil, [][]byte{nil})) {
+		t.Error("an empty timestamp is not null")
+	}
+}
+
 func TestParseKeys(t *testing.T) {
 	for _, c := range []struct {
 		sqlType        string
@@ -47,6 +73,8 @@ func TestParseKeys(t *testing.T) {
 		valid, invalid string
 	}{
 		{"BIGINT", arrow.PrimitiveTypes.Int64, "-7", "x"},
+		{"TIME", arrow.FixedWidthTypes.Time64us, "09:30:00.5", "x"},
+		{"INTERVAL", arrow.FixedWidthTypes.MonthDayNanoInterval, "1 day 02:00:00", "x"},
 		{"DECIMAL(38,2)", &arrow.Decimal128Type{Precision: 38, Scale: 2}, "-" + strings.Repeat("9", 36) + ".1", "0.001"},
 		{"TIMESTAMP", arrow.FixedWidthTypes.Timestamp_ns, "1969-12-31 23:59:59.000001", "9999-12-31"},
 		{"TIMESTAMP", arrow.FixedWidthTypes.Timestamp_us, "9999-12-31 23:59:59.999999", "2026-03-01 00:00:00.0000001"},

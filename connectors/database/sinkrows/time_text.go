@@ -16,8 +16,7 @@ const NoSuchTime = "is not a time of the years 1 to 9999"
 // ParseTime reads a date or timestamp in any spelling that a table accepts, and returns it in UTC. ok
 // is false for what only some servers have, such as infinity, a year BC or 0000-00-00.
 func ParseTime(text string) (_ time.Time, ok bool) {
-	t, err := sqltime.ParseInstant([]byte(text))
-	t = t.UTC()
+	t, err := sqltime.ParseFieldInstant([]byte(text))
 	return t, err == nil && t.Year() > 0 && t.Year() <= 9999
 }
 

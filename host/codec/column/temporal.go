@@ -3,12 +3,8 @@
 package column
 
 import (
-	"bytes"
-	"time"
-
 	"github.com/apache/arrow-go/v18/arrow"
 
-	"github.com/nervix-go/nervix/host/expr/scan"
 	"github.com/nervix-go/nervix/host/expr/sqltime"
 	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/temporal"
@@ -32,7 +28,7 @@ func (b *Builder) ParseTemporal(text []byte) (problem string) {
 			return "is not a time of day such as 09:30:00"
 		}
 	case types.WideDatetime:
-		t, err := sqltime.ParseTimestamp(text, parseWithFullYear)
+		t, err := sqltime.ParseTimestamp(text, sqltime.ParseFieldInstant)
 		b.AppendInt(int64(t))
 		if err != nil {
 			return "is not a time such as 2026-03-01 09:30:00 in the years 1 to 9999"
@@ -49,33 +45,12 @@ func (b *Builder) ParseTemporal(text []byte) (problem string) {
 	return ""
 }
 
-// parseWithFullYear is sqltime.ParseInstant for a text that starts with four digits; see ParseDate.
-func parseWithFullYear(text []byte) (time.Time, error) {
-	if ns, ok := scan.LenientDatetime(text); ok {
-		return time.Unix(0, ns), nil
-	}
-	if _, ok := scan.Digits(text[:min(len(text), len("2006"))]); !ok {
-		return time.Time{}, sqltime.ErrRange
-	}
-	return sqltime.ParseInstant(text)
-}
-
 // NotADate follows the name of a field whose value ParseDate rejects.
 const NotADate = "is not a date such as 2026-03-01 in the years 1 to 9999"
 
-// ParseDate reads a date, and ignores a valid time and offset after it. Unlike a cast it requires four
-// digits of the year, because the order in 01/02/03 is unknown.
+// ParseDate is sqltime.ParseFieldDate for the range of a DATE.
 func ParseDate(text []byte) (day temporal.Date, ok bool) {
-	text = bytes.TrimSpace(text)
-	if _, ok := scan.Digits(text[:min(len(text), len("2006"))]); !ok {
-		return 0, false
-	}
-	t, err := sqltime.ParseDate(text)
-	if err != nil {
-		if _, ok := scan.LenientDatetime(text); ok {
-			t, err = sqltime.ParseDate(text[:len(time.DateOnly)])
-		}
-	}
+	t, err := sqltime.ParseFieldDate(text)
 	day, ok = sqltime.ToDate(t)
 	return day, ok && err == nil
 }
