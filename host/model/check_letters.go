@@ -14,6 +14,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/model/catalog"
+	"github.com/nervix-go/nervix/host/model/infer"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/sql/sqlapi"
 )
@@ -183,7 +184,7 @@ func (g *Graph) LetterChange(compiler *sqlapi.Compiler, statement ast.Statement)
 	}
 	if t := scan.Values[0].Type(); len(scan.Values) > 1 || t.Scalar != types.Bytes && t.Scalar != types.String {
 		return nil, fault.Diagnostics{fault.At(fault.StageCheck, fault.SQLType, s.Payload.Span,
-			"a payload is one BLOB or VARCHAR, not "+sqlTypeName(t),
+			"a payload is one BLOB or VARCHAR, not "+infer.TypeName(t),
 			"write the whole record, as in replace(decode(payload), 'seven', '7')")}
 	}
 	plan.Store = Find[Expander](g, s.Letters.Name+ast.LetterStoreSuffix)

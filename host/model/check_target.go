@@ -13,6 +13,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/model/astutil"
 	"github.com/nervix-go/nervix/host/model/defaults"
+	"github.com/nervix-go/nervix/host/model/infer"
 	"github.com/nervix-go/nervix/host/model/mirrors"
 	"github.com/nervix-go/nervix/host/model/retired"
 	"github.com/nervix-go/nervix/host/model/sinkid"
@@ -64,11 +65,11 @@ func (n *node) targetTable(def *ast.CreateEmitter, plan *Emitter) *descriptor.Ta
 	for i, value := range def.Sink.Values.Entries {
 		field := plan.Sink.Values[i]
 		column := descriptor.TargetColumn{
-			Name: value.Key.Value, Type: sqlTypeName(field.Type), Nullable: field.Optional,
+			Name: value.Key.Value, Type: infer.TypeName(field.Type), Nullable: field.Optional,
 		}
 		written := value.Expr
 		if timestamp := defaults.TimestampAsText(written); timestamp != nil && target.Mirrored {
-			written, column.Type, column.AsText = timestamp, sqlScalarNames[types.WideDatetime], true
+			written, column.Type, column.AsText = timestamp, infer.TypeName(types.Of(types.WideDatetime)), true
 		}
 		if at := n.plainField(written); at != NoField {
 			source := inferred[n.input.Field(at).External()]
@@ -176,32 +177,3 @@ func (n *node) inferredInput(def *ast.CreateEmitter) (kind string, columns map[s
 	}
 	return c.now.Client(table).Type.Kind(), columns
 }
-
-// sqlScalarNames has the types whose names differ between NSPL and SQL.
-var sqlScalarNames = map[types.Scalar]string{
-	types.Bool: "BOOLEAN", types.String: "VARCHAR", types.Bytes: "BLOB", types.Datetime: "TIMESTAMP",
-	types.I8: "TINYINT", types.I16: "SMALLINT", types.I32: "INTEGER", types.I64: "BIGINT",
-	types.U8: "UTINYINT", types.U16: "USMALLINT", types.U32: "UINTEGER", types.U64: "UBIGINT",
-	types.F32: "REAL", types.F64: "DOUBLE", types.WideDatetime: "TIMESTAMP",
-}
-
-// sqlTypeName spells a type as in descriptor.SourceColumn.
-func sqlTypeName(t types.Type) string {
-	switch {
-	case t.IsList():
-		return sqlTypeName(t.Item()) + "[]"
-	case t.Scalar == types.Map:
-		return "MAP(VARCHAR, " + sqlTypeName(t.Item()) + ")"
-	case t.Scalar == types.Struct:
-		var members []string
-		for _, m := range t.Members {
-			members = append(members, quotedSQL(m.Name)+" "+sqlTypeName(m.Type))
-		}
-		return "STRUCT(" + strings.Join(members, ", ") + ")"
-	case t.Scalar == types.Decimal:
-		return fmt.Sprintf("DECIMAL(%d,%d)", t.Precision, t.Scale)
-	}
-	return cmp.Or(sqlScalarNames[t.Scalar], t.Scalar.String())
-}
-
-func quotedSQL(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` }

@@ -10,6 +10,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
+	"github.com/nervix-go/nervix/host/model/infer"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/plugins/descriptor"
 )
@@ -32,7 +33,7 @@ func inferFromLayout(source *descriptor.SourceTable, format ast.InlineFormat) (e
 	for i, f := range fields {
 		source.Columns[i].Name = f.Name
 		if f.Type.Scalar != types.Invalid {
-			source.Columns[i].Type = sqlTypeName(f.Type)
+			source.Columns[i].Type = infer.TypeName(f.Type)
 		}
 	}
 	return err

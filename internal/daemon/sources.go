@@ -19,13 +19,20 @@ func (n *Node) describeSource(ctx context.Context, q infer.Query) (descriptor.Ca
 	return describeWith(ctx, n.plugins, q)
 }
 
-// describeWith asks a connector for its tables. If that sends samples, it infers a table from them.
+// describeWith asks a connector for its tables, and gives their types the canonical spelling. If the
+// connector sends samples, it infers a table from them.
 func describeWith(ctx context.Context, connectors *supervise.Host, q infer.Query) (descriptor.Catalog, error) {
 	found, err := connectors.Describe(ctx, q.Domain, q.Kind, q.Client, q.Options, q.Format)
-	if err != nil || len(found.Samples) == 0 {
+	if err != nil {
 		return found, err
 	}
-	return scaffold.InferSamples(scaffold.Format(q.Format), found.Samples)
+	if len(found.Samples) > 0 {
+		return scaffold.InferSamples(scaffold.Format(q.Format), found.Samples)
+	}
+	for i, table := range found.Tables {
+		found.Tables[i] = infer.WithCanonicalTypes(table)
+	}
+	return found, nil
 }
 
 // DescribeSource answers a query as a node with these options would, without opening one. The connector runs only

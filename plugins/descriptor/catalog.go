@@ -67,6 +67,8 @@ type SourceTable struct {
 type SourceColumn struct {
 	Name string `json:"name"`
 	// Type is the SQL type that holds its values, such as BIGINT, DECIMAL(20,0) or VARCHAR[].
+	// A source may use any spelling of SQL. The host passes on one for each type: TIMESTAMP also for
+	// timestamptz and TIMESTAMP(6), or BIGINT for int8.
 	Type string `json:"type"`
 	// RawJSON is set for a sampled column of type JSON, which holds the text of any value.
 	RawJSON bool `json:"raw_json,omitempty"`

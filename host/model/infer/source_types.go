@@ -53,7 +53,7 @@ func (choice TypeChoice) Apply(source descriptor.SourceTable) descriptor.SourceT
 		c.HasPostgresType = usable && choice >= SourceTypes
 		switch {
 		case c.HasPostgresType && typed.Type.Leaf().Integer(): // sinks get the narrow values too
-			c.Type = strings.ToUpper(c.PostgresType)
+			c.Type = TypeName(typed.Type)
 		case c.HasPostgresType:
 		case !usable, choice == CommonTypes, behavior(typed) == "":
 			c.PostgresType = ""

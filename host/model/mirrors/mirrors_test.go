@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -287,6 +288,19 @@ func TestMirrorNamesAnUnknownType(t *testing.T) {
 	const want = "the column `x`, for which the connector reports the type \"MEDIUMTEXT\""
 	if got := d.state().Skipped; len(got) != 1 || !strings.Contains(got[0].Reason, want) {
 		t.Errorf("it skips %v", got)
+	}
+}
+
+func TestStoredSpellingOfATypeIsNoChange(t *testing.T) {
+	table := sourceTable("", "t", "id int8", "at timestamptz", "note TEXT", "cost numeric(9,2)")
+	d := newMirrorDomain(t, shopMirror+"CREATE VIEW v AS SELECT count(*) FROM shop_t", table)
+	d.tables[0] = infer.WithCanonicalTypes(table)
+	c := d.refreshAutomatically()
+	if pending, restarts := d.state().Pending, modeltest.Restarted(c); len(pending)+len(restarts) > 0 {
+		t.Errorf("%v is pending, and %v restarts", pending, restarts)
+	}
+	if got := mirrors.Tables(d.Catalog, "shop")[0].Inferred; !reflect.DeepEqual(*got, d.tables[0]) {
+		t.Errorf("the mirror stores %+v", got)
 	}
 }
 

@@ -25,7 +25,11 @@ type update struct {
 }
 
 // updateMember makes a member follow its source table, or records why that must wait.
-func (r *refresh) updateMember(old *ast.CreateTable, source descriptor.SourceTable) {
+func (r *refresh) updateMember(stored *ast.CreateTable, source descriptor.SourceTable) {
+	// A stored description may have the connector's own spelling of a type, which is no change.
+	old := new(*stored)
+	old.Inferred = new(infer.WithCanonicalTypes(*stored.Inferred))
+
 	source = withKnownTypes(*old.Inferred, source)
 	source.History = r.historyOf(old)
 	u := r.planUpdate(old, source)
@@ -33,7 +37,7 @@ func (r *refresh) updateMember(old *ast.CreateTable, source descriptor.SourceTab
 	if source.History.HasUnfitValues && r.mirror.Target != nil {
 		u.next = r.addTexts(old, u.next)
 	}
-	if reflect.DeepEqual(u.next, *old.Inferred) {
+	if reflect.DeepEqual(u.next, *stored.Inferred) {
 		return
 	}
 	table, problem := r.checkedTable(old.DefName(), u.next)

@@ -5,6 +5,7 @@ package main
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"os"
 	"slices"
@@ -23,6 +24,13 @@ func describeTables(_ context.Context, r sdk.DescribeRequest) (catalog descripto
 	if string(hidden) == "error" {
 		return catalog, errors.New("the login is locked")
 	}
+	// The file with the suffix .columns replaces the columns of all tables, as JSON.
+	columns := []descriptor.SourceColumn{{Name: "id", Type: "BIGINT"}, {Name: "Full Name", Type: "VARCHAR"}}
+	if text, err := os.ReadFile(r.Options["file"] + ".columns"); err == nil {
+		if err := json.Unmarshal(text, &columns); err != nil {
+			return catalog, err
+		}
+	}
 	text, err := os.ReadFile(r.Options["file"])
 	for line := range bytes.Lines(text) {
 		name, _, _ := bytes.Cut(line, []byte(" "))
@@ -31,8 +39,7 @@ func describeTables(_ context.Context, r sdk.DescribeRequest) (catalog descripto
 		}
 		if !slices.ContainsFunc(catalog.Tables, func(t descriptor.SourceTable) bool { return t.Name == string(name) }) {
 			catalog.Tables = append(catalog.Tables, descriptor.SourceTable{
-				Name: string(name), Source: string(name), Key: []string{"id"},
-				Columns: []descriptor.SourceColumn{{Name: "id", Type: "BIGINT"}, {Name: "Full Name", Type: "VARCHAR"}},
+				Name: string(name), Source: string(name), Key: []string{"id"}, Columns: columns,
 			})
 		}
 	}
