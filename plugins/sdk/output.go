@@ -182,7 +182,7 @@ func (o *Output) readAll(r Reader) error {
 		if o.err != nil || err != nil {
 			return cmp.Or(o.err, err)
 		}
-		o.tables.missing.lookUp(o.ctx, o.request)
+		o.lookUpTables()
 		if o.writer.entries > int(o.writer.chunk.published.Load()) { // reports need no checkpoint
 			o.flush()
 		}

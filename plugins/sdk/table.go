@@ -79,6 +79,8 @@ type Table struct {
 	// followers has the SQL tables that follow this one. Most have only one.
 	followers []*follower
 	unread    string
+	// missing means that Describe has omitted the table; see missingTables.
+	missing bool
 }
 
 // Name returns the name that the user or Describe has given the table.
@@ -161,9 +163,6 @@ func (t *Table) EndSnapshot() {
 	for _, f := range t.followers {
 		if f.snapshot != snapshotRunning {
 			t.out.fail(fmt.Errorf("a snapshot of %s ended that had not begun", t.name))
-		}
-		if f.snapshotRows == 0 && !f.Mirrored {
-			t.out.tables.missing.add(t)
 		}
 		t.out.addControl(f.number, descriptor.OpEndSnapshot)
 		t.out.setSnapshot(f, snapshotComplete)

@@ -4,6 +4,7 @@ package sdk
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"time"
@@ -12,71 +13,105 @@ import (
 )
 
 const (
-	// lookupInterval separates the lookups of a table that is missing, and lookupTimeout bounds one.
+	// lookupInterval is the least time between two rounds of lookups, and lookupTimeout bounds one lookup.
 	lookupInterval = 5 * time.Second
 	lookupTimeout  = 10 * time.Second
+	// lookupPauseFactor times the duration of a round is the least pause after it. Lookups delay Read, so
+	// they get at most about 5% of the time.
+	lookupPauseFactor = 20
 
-	missingTableReason = "the source has no such table; check its spelling and case"
+	missingTableReason = "the source has no such table; it was dropped or renamed, or its name is misspelled"
 )
 
-// missingTables tells an empty table from one whose name is misspelled. A Reader finds no row in
-// either, and the host does not describe a table whose columns are declared.
+// missingTables finds the tables that were dropped, or whose names are misspelled. A Reader sees no
+// change in either, and the host describes only the tables of mirrors regularly.
 //
-// A table is looked up with Connector.Describe if its snapshot was empty, or if it is new and takes
-// none. If Describe omits it, it is reported as unread and looked up again every lookupInterval.
-// Once it exists, it gets a snapshot, which clears its mark. The tables of a mirror are left to
-// the host.
+// Each other table is looked up with Connector.Describe every lookupInterval. If the Reader sets a
+// catalog hash and all tables are present, that happens only when the hash changes. A table has two states:
+//
+//   - It is present at first, and becomes missing when Describe omits it. It is then reported as
+//     unread, which marks it, and keeps its rows.
+//   - It becomes present when Describe has it again. It then gets a snapshot, which replaces its rows
+//     and clears the mark.
+//
+// The state is stored with the checkpoint, so a table that returns during a restart gets its snapshot too.
 type missingTables struct {
 	// describe is nil if the connector has no Describe.
 	describe func(context.Context, DescribeRequest) (descriptor.Catalog, error)
-	lookups  []*tableLookup
+	// watched has the tables that a SQL table outside a mirror follows.
+	watched []*Table
+	due     time.Time
+	// confirmedHash is the catalog hash of the last round, if that has found all tables present.
+	confirmedHash string
 }
 
-// tableLookup is a table that is not known to exist.
-type tableLookup struct {
-	table *Table
-	due   time.Time
-	// reported means that the table was found missing.
-	reported bool
-}
-
-// add has a table looked up after the current call of Read.
-func (m *missingTables) add(t *Table) {
-	isListed := slices.ContainsFunc(m.lookups, func(l *tableLookup) bool { return l.table == t })
-	if m.describe != nil && !isListed {
-		m.lookups = append(m.lookups, &tableLookup{table: t})
+// lookUpTables runs a round of lookups if one is due. It is called between two calls of Read, because
+// Describe may need a lock that the Reader holds.
+func (o *Output) lookUpTables() {
+	m, hash := &o.tables.missing, o.tables.catalogHash
+	if m.describe == nil || len(m.watched) == 0 || hash != "" && hash == m.confirmedHash {
+		return
 	}
+	start := time.Now()
+	if start.Before(m.due) {
+		return
+	}
+	m.confirmedHash = hash
+	for _, t := range m.watched {
+		if t.unread != "" && t.unread != missingTableReason { // the Reader has marked the table itself
+			m.confirmedHash = ""
+			continue
+		}
+		exists, err := m.exists(o.ctx, o.request, t.name)
+		if err == nil {
+			t.setMissing(!exists)
+		}
+		if err != nil || !exists {
+			m.confirmedHash = ""
+		}
+		if errors.Is(err, context.DeadlineExceeded) {
+			break
+		}
+	}
+	m.due = time.Now().Add(max(lookupInterval, lookupPauseFactor*time.Since(start)))
 }
 
-// lookUp runs the lookups that are due. It is called between two calls of Read, because Describe
-// may need a lock that the Reader holds.
-func (m *missingTables) lookUp(ctx context.Context, source *SourceRequest) {
-	m.lookups = slices.DeleteFunc(m.lookups, func(l *tableLookup) (done bool) {
-		if time.Now().Before(l.due) {
-			return false
-		}
-		exists, err := m.exists(ctx, source, l.table.name)
-		l.due = time.Now().Add(lookupInterval)
-		switch {
-		case err != nil:
-			return !l.reported
-		case !exists && !l.reported:
-			l.reported = true
-			l.table.ReportUnread(missingTableReason)
-		case exists && l.reported:
-			l.table.ReportUnread("")
-			l.table.RequestSnapshot()
-		}
-		return exists
-	})
+// setMissing applies the result of a lookup. All rows so far must have a checkpoint.
+func (t *Table) setMissing(missing bool) {
+	if missing {
+		t.ReportUnread(missingTableReason)
+	}
+	if missing == t.missing {
+		return
+	}
+	if !missing {
+		t.ReportUnread("")
+		t.RequestSnapshot()
+	}
+
+	// An idle Reader may write no checkpoint, so the last one is repeated with the new state.
+	t.missing, t.out.tables.changed = missing, true
+	_ = t.out.Checkpoint(t.out.cursor) // Output keeps the error
 }
 
+// exists asks Describe for one table. Some connectors answer with an error if they lack it, so after an
+// error the list of all tables decides.
 func (m *missingTables) exists(ctx context.Context, source *SourceRequest, table string) (bool, error) {
-	options := maps.Clone(source.Options)
-	delete(options, descriptor.TablesOption)
-	options[descriptor.TableOption] = table
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
-	catalog, err := m.describe(ctx, DescribeRequest{Client: source.Client, Options: options, Environment: source.Environment})
-	return len(catalog.Tables) > 0, err
+	request := DescribeRequest{Client: source.Client, Options: maps.Clone(source.Options), Environment: source.Environment}
+	delete(request.Options, descriptor.TablesOption)
+	request.Options[descriptor.TableOption] = table
+	catalog, err := m.describe(ctx, request)
+	if err == nil {
+		return len(catalog.Tables) > 0, nil
+	}
+	if ctx.Err() != nil {
+		return false, ctx.Err()
+	}
+
+	delete(request.Options, descriptor.TableOption)
+	catalog, err = m.describe(ctx, request)
+	isWanted := func(t descriptor.SourceTable) bool { return t.Source == table || t.Name == table }
+	return slices.ContainsFunc(catalog.Tables, isWanted), err
 }

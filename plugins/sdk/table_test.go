@@ -262,10 +262,10 @@ func TestMissingTableIsReportedUntilItExists(t *testing.T) {
 			defer mu.Unlock()
 			name := r.Options[descriptor.TableOption]
 			lookups[name]++
-			if name == "empty" || name == "late" && exists.Load() {
+			if name == "empty" || name == "filled" || name == "late" && exists.Load() {
 				catalog.Tables = []descriptor.SourceTable{{Name: name}}
 			}
-			if name == "failing" {
+			if name == "failing" || name == "" {
 				err = io.ErrUnexpectedEOF
 			}
 			return catalog, err
@@ -303,8 +303,9 @@ func TestMissingTableIsReportedUntilItExists(t *testing.T) {
 			maps.DeleteFunc(unread, func(_, reason string) bool { return reason == "" })
 			return fmt.Sprint(lookups, slices.Sorted(maps.Keys(unread)), snapshots["late"])
 		}
-		require.Equal(t, stateAfter(lookupInterval+time.Second), "map[changes:2 empty:1 failing:1 late:2] [changes late] 1")
+		require.Equal(t, stateAfter(lookupInterval+time.Second),
+			"map[:2 changes:2 empty:2 failing:2 filled:2 late:2] [changes late] 1")
 		exists.Store(true)
-		require.Equal(t, stateAfter(2*lookupInterval), "map[changes:4 empty:1 failing:1 late:4] [changes] 2")
+		require.Equal(t, stateAfter(2*lookupInterval), "map[:4 changes:4 empty:4 failing:4 filled:4 late:4] [changes] 2")
 	})
 }

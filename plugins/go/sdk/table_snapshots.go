@@ -22,6 +22,8 @@ const (
 	snapshotNeeded snapshotState = iota
 	snapshotRunning
 	snapshotComplete
+	// snapshotOfMissingTable is only stored. It stands for snapshotComplete with Table.missing.
+	snapshotOfMissingTable
 
 	snapshotStateMask = 3
 	// tableStateBytes is the size of follower.identity together with its snapshotState.
@@ -77,14 +79,15 @@ func (o *Output) follow(tables []descriptor.CapturedTable, stored []byte) {
 	states := map[uint64]snapshotState{}
 	for entry := range slices.Chunk(stored, tableStateBytes) {
 		word := binary.LittleEndian.Uint64(entry)
-		states[word&^snapshotStateMask] = min(snapshotState(word&snapshotStateMask), snapshotComplete)
+		states[word&^snapshotStateMask] = snapshotState(word & snapshotStateMask)
 	}
 	s := &o.tables
 	s.byName, s.changed = map[string]*Table{}, true
 	for i, declared := range tables {
 		f := &follower{CapturedTable: declared, number: i + 1, identity: identityOf(declared)}
 		state, known := states[f.identity]
-		if !known && !declared.Snapshot {
+		wasMissing := state == snapshotOfMissingTable
+		if wasMissing || !known && !declared.Snapshot {
 			state = snapshotComplete
 		}
 		f.snapshot, f.checkpointed, f.resumable = state, state, state == snapshotRunning
@@ -95,8 +98,9 @@ func (o *Output) follow(tables []descriptor.CapturedTable, stored []byte) {
 		t := s.byName[f.Source]
 		t.followers, s.followers = append(t.followers, f), append(s.followers, f)
 		o.reportProgress(f)
-		if !known && !declared.Snapshot {
-			s.missing.add(t)
+		t.missing = t.missing || wasMissing
+		if !f.Mirrored && !slices.Contains(s.missing.watched, t) {
+			s.missing.watched = append(s.missing.watched, t)
 		}
 	}
 }
@@ -153,7 +157,11 @@ func (o *Output) checkpointTables() {
 func (o *Output) addTableStates() {
 	o.scratch = o.scratch[:0]
 	for _, f := range o.tables.followers {
-		o.scratch = binary.LittleEndian.AppendUint64(o.scratch, f.identity|uint64(f.checkpointed))
+		state := f.checkpointed
+		if state == snapshotComplete && o.tables.byName[f.Source].missing {
+			state = snapshotOfMissingTable
+		}
+		o.scratch = binary.LittleEndian.AppendUint64(o.scratch, f.identity|uint64(state))
 	}
 	o.add(tablesEntry, o.scratch)
 }

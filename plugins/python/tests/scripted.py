@@ -98,7 +98,8 @@ class Values:
 
 def describe(request):
     columns = [Column("id", "BIGINT"), Column("name", "VARCHAR")]
-    return [Table(name, columns, key=["id"]) for name in ("users", "items")]
+    names = [name for name in ("users", "items") if not Path(f"{request.client['path']}.{name}.dropped").exists()]
+    return [Table(name, columns, key=["id"]) for name in names]
 
 
 kind = Path(sys.argv[0]).name

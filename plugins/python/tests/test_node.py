@@ -103,6 +103,30 @@ def test_misspelled_table_is_marked(database):
     assert "no such table" not in database.run("SELECT * FROM empty").stderr
 
 
+@pytest.mark.parametrize("restarts", [False, True])
+def test_dropped_table_is_marked_until_it_returns(database, restarts):
+    def warnings():
+        return database.run("SELECT * FROM own").stderr
+
+    database.append(["users", "upsert", row(1, "old")])
+    database.start("capture", "CREATE TABLE own (LIKE SOURCE) FROM PLUGIN c SNAPSHOT TABLE 'users';")
+    database.expect("SELECT * FROM own", [(1, "old")])
+    dropped = database.path.with_suffix(".users.dropped")
+    dropped.touch()
+    eventually(lambda: "the source has no such table" in warnings(), True)
+    database.expect("SELECT * FROM own", [(1, "old")])
+
+    # The table comes back with another row, of which the log has no change.
+    if restarts:
+        database.run("STOP")
+    database.path.write_text(json.dumps(["users", "upsert", row(2, "new")]) + "\n")
+    dropped.unlink()
+    if restarts:
+        database.run("START")
+    database.expect("SELECT * FROM own", [(2, "new")])
+    eventually(lambda: "no such table" in warnings(), False)
+
+
 def test_capture_passes_verify(node, tmp_path):
     (tmp_path / "script").touch()
     feed = """sed 's/.*/["users", "upsert", &]/' >> script"""

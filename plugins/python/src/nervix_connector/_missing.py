@@ -1,48 +1,59 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The search for tables whose names are misspelled."""
+"""The search for tables that were dropped, or whose names are misspelled."""
 
 import time
 from collections.abc import Callable, Collection
 
 from ._tables import TableSet
 
+# The pause after a lookup lasts _LOOKUP_SECONDS, or _PAUSE_FACTOR times the lookup if that is longer. Lookups delay the
+# reader, so they get at most about 5% of the time.
 _LOOKUP_SECONDS = 5
-_REASON = "the source has no such table; check its spelling and case"
+_PAUSE_FACTOR = 20
+_REASON = "the source has no such table; it was dropped or renamed, or its name is misspelled"
 
 
 class MissingTables:
-    """Tells an empty table from one that the source lacks. A reader finds no row in either.
+    """Looks up the tables outside mirrors with `Connector.describe`. The host does that for those of a mirror.
 
-    A table that `Connector.describe` omits is reported as unread, and looked up again every `_LOOKUP_SECONDS`. Once it
-    exists, it gets a snapshot. The tables of a mirror are left to the host.
+    A table has two states:
+
+    - It is present at first, and becomes missing when `describe` omits it. It is then reported as unread, which marks
+      it, and keeps its rows.
+    - It becomes present when `describe` has it again. It then gets a snapshot, which replaces its rows and clears the
+      mark.
+
+    The state is stored with the checkpoint, so a table that returns during a restart gets its snapshot too.
     """
 
     def __init__(self, tables: TableSet, list_names: Callable[[], Collection[str]]) -> None:
         self._tables = tables
         self._list_names = list_names
-        self._unconfirmed = {follower.source for follower in tables.followers if not follower.mirrored}
-        self._reported = False
+        self._watched = {follower.source for follower in tables.followers if not follower.mirrored}
         self._due = 0.0
 
-    def look_up(self) -> None:
-        """Runs a lookup if one is due. Call it between two reads, because it may need a lock that the reader holds."""
-        if not self._unconfirmed or time.monotonic() < self._due:
-            return
-        try:
-            found = self._unconfirmed.intersection(self._list_names())
-        except Exception:  # the reader may work all the same
-            if not self._reported:
-                self._unconfirmed.clear()
-            return
-        finally:
-            self._due = time.monotonic() + _LOOKUP_SECONDS
+    def look_up(self) -> bool:
+        """Runs a lookup if one is due, and returns whether a table has changed its state.
 
-        self._unconfirmed -= found
-        if self._reported:
-            for name in found:
-                self._tables.by_name[name].report_unread("")
-                self._tables.by_name[name].request_snapshot()
-        else:
-            self._reported = True
-            for name in self._unconfirmed:
-                self._tables.by_name[name].report_unread(_REASON)
+        Call it between two reads, because it may need a lock that the reader holds.
+        """
+        start = time.monotonic()
+        if not self._watched or start < self._due:
+            return False
+        try:
+            missing = self._watched.difference(self._list_names())
+        except Exception:  # the reader may work all the same
+            return False
+        finally:
+            end = time.monotonic()
+            self._due = end + max(_LOOKUP_SECONDS, _PAUSE_FACTOR * (end - start))
+
+        for name in missing:
+            table = self._tables.by_name[name]
+            table.report_unread(table._unread or _REASON)  # the reader's own reason stays
+        for name in self._tables.missing - missing:
+            table = self._tables.by_name[name]
+            if table._unread == _REASON:
+                table.report_unread("")
+            table.request_snapshot()
+        return self._tables.set_missing(missing)

@@ -110,7 +110,7 @@ class Service:
         describe = self._connector.describe
         if not describe:
             return None
-        options = {key: value for key, value in request.options.items() if key != "tables"}
+        options = {key: value for key, value in request.options.items() if key not in ("table", "tables")}
         settings = DescribeRequest(client=dict(request.client), options=options)
         return lambda: [table.name for table in describe(settings)]
 

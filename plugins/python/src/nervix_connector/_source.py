@@ -128,9 +128,10 @@ class SourceChannel(Channel[Reader]):
             rows_before = self._buffer.rows
             began = time.monotonic()
             reader.read(self._output._last.cursor, self._output)
-            if self._missing:
-                self._missing.look_up()
+            tables_changed = self._missing is not None and self._missing.look_up()
             self._output._end_read(rows_before)
+            if tables_changed and not self._output._finished:  # an idle reader may write no checkpoint
+                self._output.checkpoint(self._output._last.cursor)
             if self._buffer.rows > rows_before:
                 interval = 0
             else:

@@ -16,6 +16,7 @@ ONLY_TABLES = "this source feeds only SQL tables that have a key and no DECODE"
 
 _PROGRESS_ROWS = 10_000  # of a snapshot, between two reports
 _STATE_MASK = 3
+_STATE_MISSING = 3  # is stored for _Snapshot.COMPLETE if the table is in TableSet.missing
 
 
 class _Change(enum.IntEnum):
@@ -93,6 +94,7 @@ class TableSet:
         self.buffer = buffer
         self.followers: list[_Follower] = []
         self.by_name: dict[str, TableOutput] = {}
+        self.missing: set[str] = set()  # the tables that the source lacks; see MissingTables
         self._cursor = b""  # of the last checkpoint
         self._states: tuple[int, ...] | None = ()  # for the next checkpoint; None after a change
 
@@ -102,12 +104,15 @@ class TableSet:
         if not declarations:
             raise DefinitiveError(ONLY_TABLES)
         stored = {word & ~_STATE_MASK: _Snapshot(min(word & _STATE_MASK, _Snapshot.COMPLETE)) for word in last.tables}
+        missing = {word & ~_STATE_MASK for word in last.tables if word & _STATE_MASK == _STATE_MISSING}
         self._cursor = last.cursor
         for number, declared in enumerate(declarations, 1):
             if declared.get("keyless"):
                 raise DefinitiveError(f"a Reader cannot follow {declared['source']}, which has no key")
             follower = _Follower(number, declared, stored)
             self.followers.append(follower)
+            if follower.identity in missing:
+                self.missing.add(follower.source)
             self.by_name.setdefault(follower.source, TableOutput(follower.source, self))._followers.append(follower)
             self.set_snapshot(follower, follower.snapshot)
         resume = {"_table": 0, "_change": _Change.RESUME, "_number": max(durable_rows, 1) - 1}
@@ -131,6 +136,14 @@ class TableSet:
         self.buffer.add(Loading(follower.number, state is not _Snapshot.COMPLETE))
         self.report_progress(follower)
 
+    def set_missing(self, names: set[str]) -> bool:
+        """Replaces `missing`, and returns whether it has changed."""
+        if names == self.missing:
+            return False
+        self.missing = names
+        self._states = None
+        return True
+
     def report_progress(self, follower: _Follower) -> None:
         state = follower.snapshot.name.lower()
         self.buffer.add(Progress(follower.number, follower.source, state, follower.snapshot_rows))
@@ -152,7 +165,12 @@ class TableSet:
         self.buffer.add_payload(to_json({"_table": follower.number, "_change": change}).encode())
 
     def _checkpointed_states(self) -> tuple[int, ...]:
-        return tuple(follower.identity | follower.checkpointed for follower in self.followers)
+        return tuple(follower.identity | self._stored_state(follower) for follower in self.followers)
+
+    def _stored_state(self, follower: _Follower) -> int:
+        if follower.checkpointed is _Snapshot.COMPLETE and follower.source in self.missing:
+            return _STATE_MISSING
+        return follower.checkpointed
 
 
 class TableOutput:
