@@ -156,8 +156,19 @@ func (g *group) markSkipped(failures []runtime.Failure, src runtime.Source, only
 	if !ast.IsGenerated(g.i.plan.Node.Definition) {
 		table = slices.Index(g.i.routes, only) // allTables if it is nil
 	}
-	g.markRows(table, loss.SkippedRow, sourceRows, func(n int) string { return faults.Cause(failures[n], src) })
+	g.markRows(table, loss.SkippedRow, sourceRows, func(n int) string {
+		cause := faults.Cause(failures[n], src)
+		if g.i.capturesTables() {
+			return strings.Replace(cause, codec.NotATime, codec.NotATime+distantKeyAdvice, 1)
+		}
+		return cause
+	})
 }
+
+// distantKeyAdvice follows codec.NotATime for a change that a captured table has skipped. Only a key or a
+// NOT NULL column causes that, since any other becomes null.
+const distantKeyAdvice = " in the years 1678 to 2261; for other years, declare the column as VARCHAR, " +
+	"or have the connector of a mirror describe it as VARCHAR"
 
 // markUnmatched records the payloads in which the codec's selector has found nothing.
 func (i *instance) markUnmatched(selector string, payloads int) {

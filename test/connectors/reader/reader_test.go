@@ -121,6 +121,14 @@ func TestReader(t *testing.T) {
 		t.Parallel()
 		marksMissingTable(t, start(t, program, "tables"))
 	})
+	t.Run("dropped table", func(t *testing.T) {
+		t.Parallel()
+		marksDroppedTable(t, start(t, program, "tables"))
+	})
+	t.Run("distant key", func(t *testing.T) {
+		t.Parallel()
+		explainsDistantKey(t, start(t, program, "tables"))
+	})
 	t.Run("failing describe", func(t *testing.T) {
 		t.Parallel()
 		showsFailingDescribe(t, start(t, program, "tables"))
@@ -220,6 +228,38 @@ func marksMissingTable(t *testing.T, f *fixture) {
 	f.write(`b {"id":2}`)
 	f.await("SELECT id FROM t", "2")
 	nodes.Eventually(t, "the mark is cleared", func() bool { return !isMarked() })
+}
+
+func marksDroppedTable(t *testing.T, f *fixture) {
+	isMarked := func() bool { return strings.Contains(f.Run("DESCRIBE TABLE own"), "incomplete") }
+	f.write(`a {"id":1}`)
+	f.Run("CREATE TABLE own (LIKE SOURCE) FROM PLUGIN c OPTIONS {'file' = '" + f.file + "'} SNAPSHOT TABLE 'a'")
+	f.Expect("SELECT id FROM own", "1")
+	nodes.WriteFile(t, f.file+".hidden", []byte("a"))
+	nodes.Eventually(t, "the table is marked", isMarked)
+	nodes.Contains(t, f.Run("DESCRIBE TABLE own"), "the source has no such table")
+	f.Expect("SELECT id FROM own", "1")
+
+	// The table comes back with another row, of which the connector's log has no change.
+	journal := nodes.Must(os.OpenFile(f.file, os.O_WRONLY, 0))
+	nodes.Must(journal.WriteString(`a {"id":2}`))
+	nodes.NoError(t, errors.Join(journal.Close(), os.Remove(f.file+".hidden")))
+	f.await("SELECT id FROM own", "2")
+	nodes.Eventually(t, "the mark is cleared", func() bool { return !isMarked() })
+}
+
+func explainsDistantKey(t *testing.T, f *fixture) {
+	nodes.WriteFile(t, f.file+".columns", []byte(`[{"name": "id", "type": "timestamptz"}]`))
+	f.write(`a {"id":"2024-05-05 01:02:03"}`, `a {"id":"9999-12-31 23:59:59"}`)
+	f.Run("CREATE MIRROR m FROM PLUGIN c OPTIONS {'file' = '" + f.file + "'}")
+	f.Expect("SELECT count(*) FROM m_a", "1")
+	nodes.Eventually(t, "the mark has advice", func() bool {
+		return strings.Contains(f.Run("DESCRIBE TABLE m_a"), "describe it as VARCHAR")
+	})
+
+	nodes.WriteFile(t, f.file+".columns", []byte(`[{"name": "id", "type": "text"}]`))
+	f.await("SELECT max(id) FROM m_a", "9999-12-31 23:59:59")
+	f.awaitDescribed("incomplete=yes", false)
 }
 
 func showsFailingDescribe(t *testing.T, f *fixture) {
