@@ -150,6 +150,7 @@ RACE_TESTS = $$($(GO) list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath
 # tests of their packages cover the same goroutines. Only the soak runs them with it.
 LARGE_TESTS = \
   ALargeRequestTakesFewEntriesAndIsRepeatable ConversionSurvivesCrashes IdleStatesDoNotPinPacks \
+  InstallingADefinitionAllocatesAsOftenAmongManyTables \
   LargeEntriesAreBoundInPortions LargeMergeSurvivesPowerLossAndCompaction ListIsOrderedMaskedAndBounded \
   LongFlushIsOfferedInPortions ObsoleteFilesAreNotDamage OverflowPassesAStalledConsumer OversizedChanges \
   PayloadLongerThanAPortionGoesAlone PowerLossWhileCreating ScrubFindsDamageInEveryKindOfFile SpilledQueriesMatch \
