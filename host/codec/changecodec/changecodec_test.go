@@ -83,11 +83,14 @@ var events = []struct{ payload, want string }{
 	{`{"price":1}`, "not a Debezium event"},
 	{`{"specversion":"1.0","id":"7","data":{}}`, "not a Debezium event"},
 	{` { "op" : "c" , "after" : { "x" : [ "}\\\"" , { } ] , "id" : 1 } } `, `0{"id":1,"_change":1}`},
+	{`{"op":"r","after":{"id":1},"source":{"ts_ms":5,"snapshot":"true"}}`, `";r5;"`},
+	{`{"op":"r","after":{"id":1},"source":{"ts_ms":5,"snapshot":"incremental"}}`, `";-5;"`},
 	{`{"op":"t","source":{"ts_ms":5,"lsn":30}}`, `";-5;a230"`},
 	{`{"op":"t","source":{"file":"b.07","pos":154,"row":0}}`, `";-0;b4b.07315410"`},
 
 	// Flattened events.
 	{`{"id":1,"op":"t","payload":{}}`, `0{"id":1,"_change":1}`},
+	{`{"id":1,"__op":"r","__source_ts_ms":5}`, `";r5;"`},
 	{`{"id":1,"at":0,"__deleted":"true"}`, `0{"id":1,"_change":4}`},
 	{`{"id":1,"__op":"d","__source_lsn":7,"__ts_ms":9}`, `"_change":4,"_omitted":";-0;a17"`},
 	{

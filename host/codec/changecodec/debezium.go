@@ -216,6 +216,8 @@ func (d *debezium) translateFlattened() error {
 		return d.addChange(descriptor.OpUpsert, Creation, row)
 	case `"u"`:
 		return d.addChange(descriptor.OpUpsert, OldKeyUnknown, row)
+	case `"r"`:
+		return d.addChange(descriptor.OpUpsert, d.kindOfRead(), row)
 	}
 	return d.addChange(descriptor.OpUpsert, OtherEvent, row)
 }
@@ -242,10 +244,21 @@ func (d *debezium) translateEnvelope() error {
 		return d.addChange(descriptor.OpUpsert, Creation, &d.after)
 	case op == "c":
 		return d.addChange(descriptor.OpUpsert, Creation, &d.after)
+	case op == "r":
+		return d.addChange(descriptor.OpUpsert, d.kindOfRead(), &d.after)
 	case op == "u" && d.anyKeyValue(&d.before, isAbsent):
 		return d.addChange(descriptor.OpUpsert, OldKeyUnknown, &d.after)
 	}
 	return d.addChange(descriptor.OpUpsert, OtherEvent, &d.after)
+}
+
+// kindOfRead returns the kind of an event with the operation r. An incremental snapshot runs while Debezium
+// follows the log, so it is no sign of missed changes.
+func (d *debezium) kindOfRead() EventKind {
+	if string(d.source.get("snapshot")) == `"incremental"` {
+		return OtherEvent
+	}
+	return SnapshotRead
 }
 
 // kindOf returns the kind of an event that deletes a row.

@@ -29,7 +29,9 @@ const (
 	// OldKeyUnknown is an update or delete whose old row lacks the declared key, or has the value that
 	// Debezium puts in the required columns outside the replica identity.
 	OldKeyUnknown EventKind = 'k'
-	OtherEvent    EventKind = '-'
+	// SnapshotRead is a row of a snapshot that is not incremental.
+	SnapshotRead EventKind = 'r'
+	OtherEvent   EventKind = '-'
 )
 
 // EventInfo is what a Debezium event has beside its row. It is zero for other changes.

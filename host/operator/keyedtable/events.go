@@ -164,6 +164,7 @@ func (m *machine) upsertEvent(s *stateful.Step, st *stream, ev *event) {
 	}
 	var old versionedRow
 	m.loadRow(s, ev.key, &old)
+	m.checkSnapshot(s, ev, old.version)
 	newRecordKey := !bytes.Equal(old.entry.recordKey, ev.recordKey)
 	if len(ev.recordKey) > 0 && (newRecordKey || ev.op == descriptor.OpReplace) {
 		if newRecordKey && len(old.entry.recordKey) > 0 && ev.kind != 0 && !m.keyConfirmed {
@@ -196,6 +197,20 @@ func (m *machine) upsertEvent(s *stateful.Step, st *stream, ev *event) {
 	next := provenance{version: ev.version}
 	m.encodedProvenance = next.append(m.encodedProvenance[:0])
 	m.write(s, old.entry, &change{key: ev.key, recordKey: ev.recordKey, row: ev.row, provenance: m.encodedProvenance})
+}
+
+// checkSnapshot marks the table if a snapshot reads a row that an earlier event has written, at the version stored.
+// Debezium takes such a snapshot when it has lost its position, and sends no deletes for the time in between.
+// The further rows of that snapshot mark nothing, so that an acknowledgement lasts.
+func (m *machine) checkSnapshot(s *stateful.Step, ev *event, stored version) {
+	if ev.kind != changecodec.SnapshotRead || stored.sourceTime == 0 {
+		return
+	}
+	if m.reportedSnapshot <= stored.sourceTime && stored.sourceTime < ev.version.sourceTime {
+		m.reportedSnapshot = ev.version.sourceTime
+		addLoss(s, loss.MissedChange, "Debezium has taken a new snapshot, which does not delete the rows that it lacks; "+
+			"if it has missed deletes, send a tombstone for each of their keys, and then acknowledge the table")
+	}
 }
 
 // claimRecordKey deletes the row that an upsert displaces from its record key. It reports false if a

@@ -341,6 +341,20 @@ func TestOtherKeyColumnsAreReportedOnce(t *testing.T) {
 	}
 }
 
+func TestEachNewSnapshotIsReportedOnce(t *testing.T) {
+	table := newTopicTable(t, "")
+	for _, snapshot := range []struct{ time, losses int }{{10, 0}, {10, 0}, {20, 1}, {30, 2}} {
+		for key := range 3 {
+			table.read(record{
+				op: descriptor.OpUpsert, kind: changecodec.SnapshotRead, key: key, time: snapshot.time + key, body: "a",
+			})
+		}
+		if len(table.losses) != snapshot.losses {
+			t.Errorf("after the snapshot at %d, got the losses %q", snapshot.time, table.losses)
+		}
+	}
+}
+
 func TestDeletesAreForgottenWithoutABacklog(t *testing.T) {
 	for wait, want := range map[time.Duration]int{time.Minute: 0, 2 * time.Hour: 1} {
 		table := newTopicTable(t, "")

@@ -76,6 +76,8 @@ type machine struct {
 	hasLargeValues bool
 	// keyConfirmed means that the record keys of Debezium name the declared key.
 	keyConfirmed bool
+	// reportedSnapshot is the source time of the last new snapshot that checkSnapshot has reported, or 0.
+	reportedSnapshot int64
 	output
 	historyState
 
