@@ -66,7 +66,8 @@ type pattern struct {
 	turnEnd int64   // the offset at which it gives way
 	lines   lines
 	// runs are the deliveries that are not acknowledged, in their order.
-	runs []run
+	runs       []run
+	lateWrites lateWrites
 
 	// What the host has yet to hear.
 	changed          []*member
@@ -359,6 +360,7 @@ func (p *pattern) settled(at position) {
 }
 
 func (p *pattern) close() error {
+	p.lateWrites.close()
 	for _, m := range p.members {
 		p.release(m)
 	}

@@ -240,6 +240,9 @@ func (s *scan) retire() {
 			return false
 		}
 		s.reportDeparture(m)
+		if s.follow && !s.whole {
+			s.lateWrites.watch(m.file, m.path, m.seen.size, s.now())
+		}
 		if !s.parkDeparted(m) {
 			s.release(m)
 			s.retired = append(s.retired, m.last.partition)

@@ -104,6 +104,7 @@ func (s *scan) run() {
 			s.matched(m, one)
 		}
 	}
+	s.lateWrites.check(&s.gaps, s.now(), func(in inode) bool { return s.claimed[in] })
 	s.retire()
 	for _, m := range s.members {
 		if m.damage != nil {

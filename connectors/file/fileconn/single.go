@@ -22,6 +22,9 @@ type single struct {
 	lines lines
 	tail  *tail // nil unless the file is followed
 	gaps  gapList
+	// ingestor is sdk.SourceRequest.ID, under which lateWrites is passed to the next source.
+	ingestor   string
+	lateWrites lateWrites
 }
 
 func (s *single) open(d folder, r sdk.SourceRequest) (none sdk.SourceOpened, err error) {
@@ -63,7 +66,11 @@ func (s *single) open(d folder, r sdk.SourceRequest) (none sdk.SourceOpened, err
 	case len(r.Position) > 0:
 		s.gaps.add("%s: %s; %s", s.path, b.why, fileroot.RewrittenGap)
 	}
-	return out, s.seek(&s.lines, s.file)
+	err = s.seek(&s.lines, s.file)
+	if err == nil {
+		s.lateWrites = s.passed.exchange(s.ingestor, nil)
+	}
+	return out, err
 }
 
 // hasRotations reports whether a rotated copy of the path can be found.
@@ -94,6 +101,10 @@ func (s *single) read(ctx context.Context, b *sdk.Batch) (err error) {
 	} else {
 		err = s.follow(ctx, b)
 	}
+	if err == io.EOF && len(s.lateWrites) > 0 {
+		s.passed.exchange(s.ingestor, s.lateWrites).close()
+		s.lateWrites = nil
+	}
 	if err != nil && err != io.EOF {
 		return failure(s.path, err)
 	}
@@ -110,4 +121,7 @@ func (s *single) settled(at position) {
 	}
 }
 
-func (s *single) close() error { return s.file.Close() }
+func (s *single) close() error {
+	s.lateWrites.close()
+	return s.file.Close()
+}

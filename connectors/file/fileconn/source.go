@@ -19,8 +19,9 @@ import (
 
 // shared is what the sources of one connector have in common.
 type shared struct {
-	now  func() vtime.Mono
-	seen endings
+	now    func() vtime.Mono
+	seen   endings
+	passed passedWatches
 	// spare is how many more files patterns may keep open.
 	spare atomic.Int64
 }
@@ -124,7 +125,7 @@ func (s *source) open(d folder, r sdk.SourceRequest) (none sdk.SourceOpened, err
 	switched := previous == nil && len(r.Partitions) > 0
 	if !p.whole && !encoded && !switched && !p.outgrows(previous, f) {
 		one := &single{
-			shared: s.shared, lines: p.lines,
+			shared: s.shared, lines: p.lines, ingestor: r.ID,
 			reader: reader{name: d.name, path: d.root.Path(d.name), finite: !p.follow},
 		}
 		s.files = one

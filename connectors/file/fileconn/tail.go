@@ -128,6 +128,10 @@ func (s *single) follow(ctx context.Context, b *sdk.Batch) error {
 		if what == shorter {
 			return s.cut()
 		}
+		s.lateWrites.check(&s.gaps, s.now(), func(in inode) bool { return in == inode{s.tail.id.dev, s.tail.id.ino} })
+		if s.gaps.report(b) {
+			return nil
+		}
 		if t := s.tail; t.absent != t.reported {
 			t.reported = t.absent
 			b.UnreadHarmless(s.name, t.absent)
@@ -155,6 +159,7 @@ func (s *single) follow(ctx context.Context, b *sdk.Batch) error {
 		case what == complete:
 			edited := s.tail.hasEditedCopy(s.file, s.tail.name)
 			s.seen.tell(s.path, ending{id: s.tail.id, size: s.lines.readTo(), last: s.tail.last, edited: edited})
+			s.lateWrites.watch(s.file, s.path, s.lines.readTo(), s.now())
 			return io.EOF
 		case b.Rows() > 0 || s.counted > counted:
 			s.reportEnd(b)
