@@ -42,6 +42,8 @@ type directory struct {
 	glob   fileroot.Glob
 	known  map[string]inspected // the last listing
 	absent bool                 // whether summarize has reported that no file matches
+	// delta belongs to the last listing. Only the goroutine of the source uses reportedDelta.
+	delta, reportedDelta deltaLog
 
 	// A sink's files are named prefix plus a suffix. Until they are complete, their names begin with temporary.
 	folder, prefix, temporary string
@@ -114,12 +116,15 @@ func (d *directory) interval() time.Duration {
 	return 100*time.Millisecond + time.Duration(len(d.known))*200*time.Microsecond
 }
 
-// summarize returns a notice that lists a followed path as unread while no file matches it.
+// summarize returns a notice that lists a followed path as unread while no file matches it. It also
+// reports a deltaLog.
 func (d *directory) summarize(count int, follow bool) func(*sdk.Batch) {
 	absent := follow && count == 0
 	changed := absent != d.absent
 	d.absent = absent
+	delta := d.delta
 	return func(b *sdk.Batch) {
+		delta.report(b, &d.reportedDelta)
 		if changed && absent {
 			b.UnreadHarmless(d.path, "no file matches: the file or its directory is missing")
 		} else if changed {
@@ -200,6 +205,7 @@ func (d *directory) list(ctx context.Context, _ func(object) bool) ([]object, er
 		known[name], objects = f, append(objects, f.object)
 	}
 	d.known = known
+	d.delta = d.findDeltaLog(objects)
 	return objects, nil
 }
 

@@ -4,6 +4,7 @@ package parquet
 
 import (
 	"os"
+	"path"
 	"testing"
 
 	"github.com/nervix-go/nervix/plugins/descriptor"
@@ -27,6 +28,35 @@ func TestListReportsFailedLookups(t *testing.T) {
 			t.Errorf("%s: got %+v, want %d with a problem", pattern, objects, want)
 		}
 		require.NoError(t, d.close())
+	}
+}
+
+func TestDeltaLogs(t *testing.T) {
+	root := t.TempDir()
+	for _, name := range []string{"plain/a.parquet", "t/_delta_log/0.json", "t/day=1/a.parquet", "t/export/a.parquet"} {
+		require.NoError(t, os.MkdirAll(path.Join(root, path.Dir(name)), 0o700))
+		require.NoError(t, os.WriteFile(path.Join(root, name), nil, 0o600))
+	}
+	client := map[string]string{descriptor.Root: "."}
+	for pattern, want := range map[string]deltaLog{
+		"**/*.parquet": "t/_delta_log", "t/day=1/*": "t/_delta_log", "plain/*": "", "t/export/*": "", "t/_delta_log/*": "",
+	} {
+		options := map[string]string{descriptor.Path: pattern}
+		d, err := openDirectory(t.Context(), client, options, sdk.Environment{FileRoot: root}, "")
+		require.NoError(t, err)
+		_, err = d.list(t.Context(), nil)
+		require.NoError(t, err)
+		if got := d.(*directory).delta; got != want {
+			t.Errorf("%s: got %q, want %q", pattern, got, want)
+		}
+		require.NoError(t, d.close())
+	}
+	for key, want := range map[string]deltaLog{
+		"t/_delta_log/0.json": "t/_delta_log", "_delta_log/0.json": "_delta_log", "my_delta_log/_SUCCESS": "",
+	} {
+		if got := deltaLogAround(key); got != want {
+			t.Errorf("%s: got %q, want %q", key, got, want)
+		}
 	}
 }
 

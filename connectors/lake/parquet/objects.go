@@ -21,10 +21,12 @@ type objects struct {
 	prefix   string
 	every    time.Duration
 	archived bucket.ArchivedObjects // those that the last listing left out
+	delta    deltaLog               // of the last listing
 
 	// These are used only on the goroutine of the source.
-	empty    bucket.EmptyPrefix
-	reported bucket.ArchivedObjects
+	empty         bucket.EmptyPrefix
+	reported      bucket.ArchivedObjects
+	reportedDelta deltaLog
 }
 
 func openBucket(ctx context.Context, client, options map[string]string, env sdk.Environment, writer string) (store, error) {
@@ -48,10 +50,11 @@ func (s *objects) close() error {
 }
 
 // summarize returns a notice about the last listing, which yielded count objects. It reports the
-// archived ones, and a prefix that has none at all.
+// archived ones, a deltaLog, and a prefix that has none at all.
 func (s *objects) summarize(count int, follow bool) func(*sdk.Batch) {
-	archived := s.archived
+	archived, delta := s.archived, s.delta
 	return func(b *sdk.Batch) {
+		delta.report(b, &s.reportedDelta)
 		s.empty.Report(b, s.bucket, s.prefix, count+archived.Count)
 		s.reported.Update(b, archived, s.bucket, s.prefix, follow)
 	}
@@ -64,12 +67,15 @@ func (s *objects) readAhead() int64 { return 8 << 20 }
 func (s *objects) interval() time.Duration { return s.every }
 
 func (s *objects) list(ctx context.Context, known func(object) bool) (all []object, err error) {
-	s.archived = bucket.ArchivedObjects{}
+	s.archived, s.delta = bucket.ArchivedObjects{}, ""
 	err = s.bucket.List(ctx, s.prefix, 0, func(listed bucket.Object) bool {
 		o := object{name: listed.Key, version: listed.ETag, size: listed.Size, archived: listed.Archived}
 		o.modified = listed.Modified
 		switch {
 		case o.size == 0, strings.HasSuffix(o.name, "/"), isAuxiliary(o.name, s.prefix):
+			if s.delta == "" && !strings.Contains(s.prefix, deltaLogName) {
+				s.delta = deltaLogAround(o.name)
+			}
 		case o.archived && !known(o):
 			s.archived.Add(o.name)
 		default:
