@@ -36,6 +36,9 @@ func (g *group) decodeUnder(layout []byte, payloads *array.Binary, rows []int32)
 		d.SetLayout(layout)
 		g.reportMissingFields(d, fields)
 	}
+	if len(rows) > 0 && len(fields) == 0 {
+		g.reportSimilarKeys(payloads.Value(int(rows[0])))
+	}
 	if g.ahead != nil && len(fields) == 0 && payloads == g.payloads() {
 		if decoded, ok := g.ahead.take(layout, rows); ok {
 			return decoded, nil

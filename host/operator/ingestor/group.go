@@ -33,6 +33,8 @@ type group struct {
 	relaxed map[string]codec.Decoder
 	// reportMissing is set by a Reader; see reportMissingFields.
 	reportMissing func(fields []string, reason string)
+	// keysCompared is one more than the epoch in which reportSimilarKeys has last run, or 0.
+	keysCompared uint64
 	// compoundRowBytes is the least memory of a row if a payload can hold several, and otherwise 0.
 	compoundRowBytes int
 	tables           tableSplit
