@@ -221,7 +221,7 @@ func (s *sample) csvFields(c *csvPlan, names []string, p *program) {
 		!slices.ContainsFunc(p.fields, func(f field) bool { return framing.FoldName(f.key()) != f.name }) &&
 		!slices.ContainsFunc(columns, func(c *column) bool {
 			format, other := c.date()
-			return format != "" && other == "" && !strings.HasPrefix(format, "%Y-%m-%d")
+			return format != "" && other == "" && !strings.HasPrefix(format, isoDay)
 		})
 	if p.decode = "CSV"; !inline {
 		p.csv = c
@@ -246,7 +246,7 @@ func (s *sample) csvFields(c *csvPlan, names []string, p *program) {
 }
 
 // typeField sets a field's type to one that preserves every value of its column. Ambiguous values
-// stay strings. So do ISO dates if nothing else needs a codec.
+// stay strings. So do ISO times without an offset, if nothing else needs a codec.
 func (s *sample) typeField(f *field, c *column, point byte, certain, inline bool) {
 	f.shape, f.optional = &shape{}, c.nulls > 0 || c.quotedEmpty
 	switch format, other := c.date(); {
@@ -269,7 +269,7 @@ func (s *sample) typeField(f *field, c *column, point byte, certain, inline bool
 	case other != "":
 		s.note("%s stays a STRING, because day and month could be in either order; to get a DATETIME, "+
 			"use a codec with ENCODE %[1]s AS FORMAT '%s' or '%s'", f.name, format, other)
-	case format != "" && inline:
+	case format != "" && format != isoDay && inline:
 		s.note("%s stays a STRING; to get a DATETIME, use a codec with ENCODE %[1]s AS FORMAT '%s'", f.name, format)
 	case format != "":
 		f.shape.strings, f.format = c.values, format

@@ -28,7 +28,7 @@ type field struct {
 	shape    *shape  // nil if column is set
 	column   *Column // if the input states its schema
 	optional bool
-	format   string // of the dates in a CSV column; empty for RFC 3339
+	format   string // of dates; empty for RFC 3339
 	repeated bool   // some key on the path appears twice in an object
 
 	// castTo is the type of the SQL column, if the table converts the decoded value.
@@ -42,6 +42,9 @@ type field struct {
 	// serialDates reports that the name and values of a CSV column suggest the day numbers of a spreadsheet.
 	serialDates bool
 }
+
+// isoDay is the format of a day that DECODE JSON and CSV read without a codec.
+const isoDay = "%Y-%m-%d"
 
 // isDate reports whether the values are days without a time of day, which a program keeps as DATE.
 func (f field) isDate() bool {

@@ -194,6 +194,11 @@ func (s *sample) plan(p *program) (err error) {
 	}
 	p.longRecords = exceedsDefault(longest)
 	p.fields = fieldsOf(rows)
+	for i, f := range p.fields {
+		if !p.forSQL && f.shape.days > 0 && f.shape.days == f.shape.values() {
+			p.fields[i].format = isoDay
+		}
+	}
 	if len(p.fields[0].path.Steps) == 0 {
 		s.note("the records are not objects with a fixed set of keys, so each is copied whole as the field `value`")
 	} else if n := rows.values() + rows.nulls - rows.objects; n > 0 {

@@ -140,7 +140,7 @@ func (p *program) times(csv bool) string {
 		if _, scalar := f.shape.fieldTypes(); csv && f.format != "" {
 			items = append(items, fieldName(f.name)+" AS FORMAT "+quote(f.format))
 		} else if f.isDate() {
-			items = append(items, fieldName(f.name)+" AS FORMAT '%Y-%m-%d'")
+			items = append(items, fieldName(f.name)+" AS FORMAT "+quote(isoDay))
 		} else if scalar == types.Datetime {
 			items = append(items, fieldName(f.name)+" AS RFC3339")
 		}

@@ -8,6 +8,7 @@ import (
 	"math"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 )
@@ -30,6 +31,7 @@ type shape struct {
 	zoned                  bool // some time has an offset other than UTC
 	fractions              bool // some number has a fraction or an exponent
 	times                  int  // how many of the first strings are times, with or without an offset
+	days                   int  // how many of those are only a day, such as 2026-03-01
 	needsCast              bool // some time has padding or an offset such as +02, which only a cast reads
 
 	spellings spellings // of the strings
@@ -175,6 +177,9 @@ func (s *shape) addString(quoted []byte) {
 		s.notTime = true
 		if !isISOTime(text) {
 			return
+		}
+		if _, err := time.Parse(time.DateOnly, string(text)); err == nil {
+			s.days++
 		}
 		s.needsCast = s.needsCast || len(bytes.TrimSpace(text)) < len(text) ||
 			bytes.ContainsAny(text[len("2006-01-02"):], "+-ZzU")
