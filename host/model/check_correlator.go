@@ -3,6 +3,7 @@
 package model
 
 import (
+	"slices"
 	"time"
 
 	"github.com/nervix-go/nervix/host/expr"
@@ -54,6 +55,7 @@ func (n *node) correlator() {
 	n.left, n.right, n.inputless = left, right, true
 	plan.Sides[0].Schema, plan.Sides[1].Schema = left, right
 	n.correlation(plan, def.Correlate)
+	n.warnOfSelfPairs(def, plan)
 	n.setState(&plan.Node, stateLayout{meaning: print.Expr(n.storedExpr(def.Correlate)), rows: []*types.Schema{left, right}})
 	complete := n.routes(&plan.Node, nil, def.Routes)
 	for i := range plan.Routes {
@@ -128,6 +130,27 @@ func (n *node) correlation(plan *Correlator, predicate ast.Expr) {
 		n.r.warn(fault.At(fault.StageCheck, fault.ModelRange, predicate.Where(),
 			"this condition has no index, so each row is compared with all pending rows of its branch",
 			"join an equality with AND, such as left.id = right.id, whose operands have the same type"))
+	}
+}
+
+// warnOfSelfPairs warns if both sides read all rows of a relay, and the condition is true for a row and itself.
+func (n *node) warnOfSelfPairs(def *ast.CreateCorrelator, plan *Correlator) {
+	comparesOtherFields := slices.ContainsFunc(plan.Index, func(equality *ast.Binary) bool {
+		x, _ := equality.X.(*ast.Path)
+		y, _ := equality.Y.(*ast.Path)
+		return x == nil || y == nil || x.Field.Name != y.Field.Name
+	})
+	if n.r.failed || plan.Residual != nil || comparesOtherFields {
+		return
+	}
+	for _, left := range def.Left.From {
+		for _, right := range def.Right.From {
+			if left.Relay.Name == right.Relay.Name && left.Where == nil && right.Where == nil {
+				n.r.warn(fault.At(fault.StageCheck, fault.ModelRange, right.Relay.Span,
+					"both sides read every row of RELAY "+string(right.Relay.Name)+", so a row can be paired with itself",
+					"give each side a WHERE, or add a condition such as left.at < right.at"))
+			}
+		}
 	}
 }
 

@@ -150,6 +150,11 @@ func (n *node) sink(def *ast.CreateEmitter, plan *Emitter) *descriptor.Sink {
 	if level, ok := strings.CutPrefix(string(def.Sink.ModePrefix), "QOS "); ok {
 		s.Options["qos"], s.Shown["qos"] = level, level
 	}
+	if def.Sink.ModePrefix == ast.QOS2 {
+		n.r.warn(fault.At(fault.StageCheck, fault.ModelOption, def.Sink.Span,
+			"QOS 2 does not deliver exactly once: the emitter can repeat messages after a reconnect or a crash",
+			"QOS 1 gives the same guarantee at less cost; let consumers ignore duplicates"))
+	}
 	if def.Sink.Storage.Name != "" {
 		plan.Client = n.withStorage(client, def.Sink.Storage, def.Sink.Form.Traits().StorageKind)
 	}
@@ -189,6 +194,7 @@ func (n *node) encoder(def *ast.CreateEmitter, plan *Emitter) {
 		return
 	}
 	plan.Codec, plan.Sink.Format = codec, codec.Payloads
+	n.warnOfNullsAsZero(codec, def.Sink.Encode.Span)
 }
 
 // withStorage returns a copy of a catalog's client that also has the CONFIG of the named client,

@@ -248,13 +248,19 @@ func sortedSet(a, b []string) []string {
 
 // warnOfNewColumns reports an unchanged emitter that wrote all columns of its input, and no longer does.
 func (n *node) warnOfNewColumns() {
-	def, c := n.e.def, n.b.c
-	if c.early || n.e.written != nil || defaults.WithoutValues(c.base, def) == def || defaults.WithoutValues(c.now, def) != def {
+	c := n.b.c
+	def, isEmitter := n.e.def.(*ast.CreateEmitter)
+	if c.early || n.e.written != nil || !isEmitter || len(def.Inputs.From) == 0 {
 		return
 	}
-	input := c.now.Declared(c.ref(ident.KindRelay, def.(*ast.CreateEmitter).Inputs.From[0].Relay.Name))
+	input := c.now.Declared(c.ref(ident.KindRelay, def.Inputs.From[0].Relay.Name))
 	change, touched := c.touched[input]
-	if !touched {
+	schema := c.now.SchemaOf(ident.KindRelay, input.Name)
+	if !touched && input.Kind == ident.KindRelay && schema != nil {
+		input = c.now.Ref(schema)
+		change, touched = c.touched[input]
+	}
+	if !touched || !defaults.WritesAllColumns(c.base, def) || defaults.WritesAllColumns(c.now, def) {
 		return
 	}
 	warning := fault.At(fault.StageCheck, fault.SQLName, nameSpan(c.changes[change]),

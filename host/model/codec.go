@@ -60,6 +60,8 @@ type Codec struct {
 	BatchMessage string
 	// DecodeOnly explains why NewEncoder is nil, and what to do about it.
 	DecodeOnly string
+	// NullsAsZero has the indexes of the optional fields whose null is written like zero.
+	NullsAsZero []int
 }
 
 // Name returns the codec's name, or for an inline format its clause, such as `JSON SCHEMA purchase`.

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/nervix-go/nervix/host/codec"
 	"github.com/nervix-go/nervix/host/codec/framing"
@@ -66,8 +67,22 @@ func (b *builder) protobufCodec(r *report, def *ast.ProtobufCodec) *Codec {
 	made := &Codec{Schema: schema, Payloads: plan.Format(), NewDecoder: plan.NewDecoder, DecodeOnly: plan.DecodeOnly()}
 	if made.DecodeOnly == "" {
 		made.NewEncoder = plan.NewEncoder
+		made.NullsAsZero = plan.NullsAsZero()
 	}
 	return made
+}
+
+// warnOfNullsAsZero names the fields whose nulls an emitter would turn into zeros. span is its ENCODE clause.
+func (n *node) warnOfNullsAsZero(c *Codec, span fault.Span) {
+	var names []string
+	for _, i := range c.NullsAsZero {
+		names = append(names, string(c.Schema.Field(i).Name))
+	}
+	if len(names) > 0 {
+		n.r.warn(fault.At(fault.StageCheck, fault.ModelCodec, span,
+			object(c.Ref)+" writes a null as zero in the fields "+strings.Join(names, ", "),
+			"declare them optional in the .proto file, or remove OPTIONAL from the schema if they are never null"))
+	}
 }
 
 // compile replaces the definition under r with a copy that has its descriptors, and returns its body.

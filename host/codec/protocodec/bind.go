@@ -261,5 +261,23 @@ func (p *Plan) Format() codec.Format {
 	}
 }
 
+// NullsAsZero returns the optional numbers, enums and booleans whose null a reader cannot tell from zero, by their
+// index in the schema. Their fields have no presence, and are not the only bound field of a nested message.
+func (p *Plan) NullsAsZero() []int { return p.root.appendNullsAsZero(nil, false) }
+
+func (m *message) appendNullsAsZero(columns []int, nested bool) []int {
+	for _, f := range m.fields {
+		kind := f.descriptor.Kind()
+		switch {
+		case f.message != nil:
+			columns = f.message.appendNullsAsZero(columns, true)
+		case f.column < 0, !f.optional, f.presence, f.repeated, nested && len(m.fields) == 1:
+		case kind != protoreflect.StringKind && kind != protoreflect.BytesKind:
+			columns = append(columns, f.column)
+		}
+	}
+	return columns
+}
+
 // DecodeOnly returns why NewEncoder must not be called, or "" if it may.
 func (p *Plan) DecodeOnly() string { return p.decodeOnly }

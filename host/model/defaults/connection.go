@@ -231,14 +231,23 @@ func TimestampAsText(value ast.Expr) ast.Expr {
 // It returns any other definition itself.
 func WithoutValues(c catalog.Catalog, def ast.Definition) ast.Definition {
 	emitter, ok := def.(*ast.CreateEmitter)
-	if !ok || len(emitter.Sink.Values.Entries) == 0 || len(emitter.Inputs.From) == 0 {
+	if !ok || len(emitter.Inputs.From) == 0 {
 		return def
 	}
 	input := c.Find(ident.Ref{Kind: ident.KindRelay, Name: emitter.Inputs.From[0].Relay.Name})
-	short := *emitter
-	short.Sink.Values = ast.Values{}
-	if !ast.IsGenerated(input) || !astutil.Equivalent(Expand(c, &short), def) {
+	if !ast.IsGenerated(input) || !WritesAllColumns(c, emitter) {
 		return def
 	}
+	return withoutValues(emitter)
+}
+
+// WritesAllColumns reports whether an expanded emitter has the VALUES that it would get by default.
+func WritesAllColumns(c catalog.Catalog, emitter *ast.CreateEmitter) bool {
+	return len(emitter.Sink.Values.Entries) > 0 && astutil.Equivalent(Expand(c, withoutValues(emitter)), emitter)
+}
+
+func withoutValues(emitter *ast.CreateEmitter) *ast.CreateEmitter {
+	short := *emitter
+	short.Sink.Values = ast.Values{}
 	return &short
 }
