@@ -68,8 +68,11 @@ func TestQueryWarnsOfAMissingColumn(t *testing.T) {
 	s.Do("CREATE TABLE t" + columns + " FROM FILE '*/*.csv' DECODE CSV")
 	s.Do("CREATE TABLE lenient" + columns + " FROM FILE '*/*.csv' DECODE CSV ON MESSAGE ERROR IGNORE")
 	s.Do("CREATE TABLE copied (price BIGINT)")
+	s.Write("a.json", `{"userId":1}`+"\n")
+	s.Do("CREATE TABLE misspelled (user_id BIGINT) FROM FILE 'a.json' DECODE JSON")
 	for statement, want := range map[string][]string{
 		"FROM t":                              {"`price`", "`Net Price`", "check its spelling", "the query has skipped"},
+		"FROM misspelled":                     {"sql.missing_column", "`user_id`", "userId"},
 		"SELECT twice FROM t":                 {"sql.missing_column", "`price`"},
 		"EXPLAIN ANALYZE SELECT price FROM t": {"sql.missing_column", "`price`"},
 		`SELECT a.price, b."Net Price" FROM t a JOIN t b USING (id)`: {"`price`", "`Net Price`"},
