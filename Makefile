@@ -319,10 +319,10 @@ overload: build ## overload a node of 1 GiB under ulimit, and then in a cgroup, 
 	NERVIX_PROGRAMS="$(abspath $(BIN))" \
 	  $(GO) test -vet=off -count=1 -v -timeout 0 ./test/guards/overload -duration $(OVERLOAD) $(OVERLOAD_FLAGS)
 
-# TRIAL=0 skips the trial. TRIAL_FLAGS goes to the test, for example TRIAL_FLAGS='-views 10'.
+# TRIAL=0 skips the trial. TRIAL_FLAGS goes to the test, for example TRIAL_FLAGS='-rate 20'.
 TRIAL ?= 2h
 .PHONY: trial
-trial: build capi previous ## run three nodes with clients, an upgrade and faults, for TRIAL=2h
+trial: build capi previous ## run two teams on three nodes, with an upgrade, faults and mistakes, for TRIAL=2h
 	tools/servers.sh install
 	$(WITH_PREVIOUS) NERVIX_SERVERS=required NERVIX_PROGRAMS="$(abspath $(BIN))" NERVIX_PREFIX="$(abspath $(BIN))/capi" \
 	  $(GO) test -vet=off -count=1 -v -timeout 0 ./test/cluster/trial -duration $(TRIAL) $(TRIAL_FLAGS)

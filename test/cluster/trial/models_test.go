@@ -26,6 +26,10 @@ var modelKinds = []struct{ name, query string }{
 		FROM accounts a JOIN orders o ON o.account = a.id WHERE cents + $n < 0 GROUP BY a.id, cents`},
 	{"prices", "SELECT category, min(price) AS low, max(price) AS high FROM erp_products WHERE id > $n GROUP BY category"},
 	{"returned", "SELECT id, upper(status) AS status, amount FROM orders WHERE status = 'returned' AND amount > $n"},
+	{"takings", `SELECT shop, count(*) AS n, sum(cents) AS cents, min(paid_at) AS since
+		FROM payments WHERE cents > $n GROUP BY shop`},
+	{"spenders", `SELECT account, sum(cents) AS cents FROM payments WHERE cents > 9000 + $n
+		GROUP BY account HAVING count(*) > 1`},
 	{"summary", `SELECT 'sales' AS figure, sum(total) AS total FROM @shops
 		UNION ALL SELECT 'margin', sum(margin) FROM @margins`},
 }
@@ -45,9 +49,9 @@ func (tr *trial) writeModel(index, n int) (name string) {
 // createModels adds the models with the indexes from first to end, exclusive.
 func (tr *trial) createModels(first, end int) {
 	for i := first; i < end; i++ {
-		tr.relations = append(tr.relations, tr.writeModel(i, i/len(modelKinds)))
+		tr.relations["shop"] = append(tr.relations["shop"], tr.writeModel(i, i/len(modelKinds)))
 	}
-	tr.project.Run(tr.url(), "run")
+	tr.project.Run(tr.engineerURL("shop"), "run")
 }
 
 // changeModels changes a model over each input, and runs the whole project.
@@ -55,5 +59,5 @@ func (tr *trial) changeModels() {
 	for i := range 3 {
 		tr.writeModel(i, 10+tr.round%10)
 	}
-	tr.project.Run(tr.url(), "run")
+	tr.project.Run(tr.engineerURL("shop"), "run")
 }

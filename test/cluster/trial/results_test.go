@@ -32,47 +32,75 @@ func (tr *trial) checkResults() {
 	t := tr.t
 	tr.load.pause()
 	defer tr.load.resume()
-	cluster, warehouse := pgclient.Connect(t, tr.url()), pgclient.Connect(t, tr.warehouse.URL)
-	defer cluster.Close(t.Context())
-	defer warehouse.Close(t.Context())
-	rowsOf := func(conn *pgclient.Conn, name string) func() (string, error) {
-		return func() (string, error) { return conn.Try("SELECT * FROM " + name) }
+	conns := map[string]*pgclient.Conn{"warehouse": pgclient.Connect(t, tr.warehouse.URL)}
+	for _, database := range databases {
+		conns[database] = pgclient.Connect(t, tr.engineerURL(database))
+	}
+	for _, conn := range conns {
+		defer conn.Close(t.Context())
+	}
+	rowsOf := func(database, name string) func() (string, error) {
+		return func() (string, error) { return conns[database].Try("SELECT * FROM " + name) }
 	}
 
 	for _, name := range tr.mirrored {
-		want := tr.exec(tr.source.URL, "TABLE "+name)
-		tr.awaitRows("the mirror of "+name, want, rowsOf(cluster, "erp_"+name))
-		tr.awaitRows("the copy of "+name, want, rowsOf(warehouse, name))
+		want := fixedRows(tr.exec(tr.source.URL, "TABLE "+name))
+		tr.awaitRows("the mirror of "+name, want, rowsOf("supply", "erp_"+name))
+		tr.awaitRows("the copy of "+name, want, rowsOf("warehouse", name))
 	}
-	for _, name := range tr.relations {
-		tr.awaitRows(name, tr.reference.Run("TABLE "+name), rowsOf(cluster, name))
+	for _, database := range databases {
+		for _, name := range tr.relations[database] {
+			tr.awaitRows(name+" in "+database, tr.referenceRows(name), rowsOf(database, name))
+		}
 	}
-	tr.awaitRows("the PostgreSQL sink", tr.reference.Run("TABLE sales_0"), rowsOf(warehouse, "sales"))
-	balances := tr.reference.Run("TABLE balances")
-	tr.awaitRows("the Kafka sink", balances, tr.readBalancesTopic)
-	tr.awaitRows("the subscriber", balances, func() (string, error) {
+	tr.awaitRows("the PostgreSQL sink", tr.referenceRows("sales_0"), rowsOf("warehouse", "sales"))
+	tr.awaitRows("the Kafka sink", tr.referenceRows("balances"), tr.readBalancesTopic)
+	tr.awaitRows("the subscriber", tr.referenceRows("balances"), func() (string, error) {
 		return string(nodes.ReadFile(t, tr.subscriberFile)), nil
 	})
-	if tr.Nodes[0].Command == nil { // the previous release has no system relations
-		tr.awaitRows("the list of unhealthy objects", "", func() (string, error) { return cluster.Try(unhealthy) })
+	if !tr.upgraded {
+		return
+	}
+	tr.awaitRows("the copy of reviews", tr.referenceRows("crm_reviews"), rowsOf("warehouse", "reviews"))
+	for _, database := range databases {
+		tr.awaitRows("the list of unhealthy objects in "+database, fixedRows(""), func() (string, error) {
+			return conns[database].Try(unhealthy)
+		})
 	}
 }
 
-// awaitRows waits until read returns the lines of want, in any order.
-func (tr *trial) awaitRows(what, want string, read func() (string, error)) {
+// referenceRows returns a function that reads a relation of the reference. It first deletes the payments
+// that have expired, since the cluster does so even while the load is paused.
+func (tr *trial) referenceRows(name string) func() string {
+	return func() string {
+		if tr.upgraded {
+			tr.reference.Run("DELETE FROM payments WHERE paid_at < now() - " + retention)
+		}
+		return tr.reference.Run("TABLE " + name)
+	}
+}
+
+func fixedRows(rows string) func() string { return func() string { return rows } }
+
+// awaitRows waits until read returns the expected lines, in any order.
+func (tr *trial) awaitRows(what string, expected func() string, read func() (string, error)) {
 	tr.t.Helper()
 	sorted := func(rows string) []string { return slices.Sorted(strings.SplitSeq(strings.TrimSpace(rows), "\n")) }
 	for began := time.Now(); ; time.Sleep(time.Second + time.Since(began)/4) {
+		want := expected()
 		got, err := read()
 		if err == nil && slices.Equal(sorted(got), sorted(want)) {
 			return
 		}
 		if time.Since(began) > convergenceTimeout/10 {
-			tr.t.Logf("still waiting for %s (error: %v)", what, err)
+			tr.t.Logf("still waiting for %s (error: %v): %.200q", what, err, got)
 		}
 		if tr.t.Failed() || time.Since(began) > convergenceTimeout {
 			tr.t.Errorf("%s differs (error: %v; -want +got):\n%.3000s", what, err, cmp.Diff(sorted(want), sorted(got)))
-			tr.t.Fatalf("unhealthy objects:\n%s", tr.exec(tr.url(), unhealthy))
+			for _, database := range databases {
+				tr.t.Logf("unhealthy objects in %s:\n%s", database, tr.exec(tr.adminURL(database), unhealthy))
+			}
+			tr.t.FailNow()
 		}
 	}
 }

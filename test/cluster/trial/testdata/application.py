@@ -1,21 +1,21 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A shop that writes through SQLAlchemy's ORM.
+"""A shop that writes through SQLAlchemy's ORM, with a thread for each clerk.
 
-Each line of stdin has the number of a step and the URL of a database. The step is one transaction,
-which is the same in every database. The response is a line with "ok" or the database's error, after
-which the step can be repeated. The program fails if an acknowledged step is missing.
+The argument is the number of clerks. A request has the URL of a database and a transaction as JSON; see
+startPython and transaction in the test. After an error, the request can be repeated. A clerk's session
+ends if an acknowledged transaction is missing.
 """
 
 import functools
-import random
+import json
 import sys
+import threading
+from datetime import datetime
 from decimal import Decimal
+from typing import Any
 
 import sqlalchemy as sa
 from sqlalchemy.orm import DeclarativeBase, Mapped, Session, mapped_column
-
-# These match the rows that the test loads.
-ORDERS, ACCOUNTS, PRODUCTS, SHOPS = 2000, 100, 200, 8
 
 
 class Base(DeclarativeBase):
@@ -41,41 +41,60 @@ class Order(Base):
     status: Mapped[str]
 
 
+class Payment(Base):
+    __tablename__ = "payments"
+    account: Mapped[int]
+    shop: Mapped[int]
+    cents: Mapped[int]
+    paid_at: Mapped[datetime] = mapped_column(sa.DateTime(timezone=True))
+
+
 @functools.cache
 def engine_of(url: str) -> sa.Engine:
-    return sa.create_engine(sa.make_url(url).set(drivername="postgresql+psycopg"), isolation_level="REPEATABLE READ")
+    address = sa.make_url(url).set(drivername="postgresql+psycopg")
+    return sa.create_engine(address, isolation_level="REPEATABLE READ", pool_size=0)
 
 
-def run_step(session: Session, step: int) -> None:
-    """Replaces the oldest order, updates another, and moves money between two accounts."""
-    progress = session.get_one(Progress, 0)
-    if progress.step == step:  # an earlier attempt has committed
-        return
-    if progress.step != step - 1:
-        sys.exit(f"step {step - 1} was acknowledged, but the database is at step {progress.step}")
-    progress.step = step
-
-    draw = random.Random(step)
-    buyer, seller = draw.sample(range(ACCOUNTS), 2)
-    cents = draw.randrange(1, 10000)
-    session.get_one(Account, buyer).cents -= cents
-    session.get_one(Account, seller).cents += cents
-    session.delete(session.get_one(Order, step))
-    session.get_one(Order, step + draw.randrange(1, ORDERS)).status = draw.choice(["paid", "sent", "returned"])
-    product, shop, amount = draw.randrange(PRODUCTS), draw.randrange(SHOPS), Decimal(cents) / 100
-    session.add(Order(id=step + ORDERS, account=buyer, product=product, shop=shop, amount=amount, status="new"))
+ADVANCE = (
+    sa.update(Progress)
+    .where(Progress.id == sa.bindparam("clerk"), Progress.step == sa.bindparam("previous"))
+    .values(step=Progress.step + 1)
+)
 
 
-def main() -> None:
-    for line in sys.stdin:
-        step, url = line.split()
-        try:
-            with Session(engine_of(url)) as session, session.begin():
-                run_step(session, int(step))
-            print("ok", flush=True)
-        except sa.exc.DBAPIError as error:
-            print(repr(error.orig), flush=True)
+def apply(session: Session, tx: dict[str, Any]) -> None:
+    step, cents = tx["Step"], tx["Cents"]
+    if session.connection().execute(ADVANCE, {"clerk": tx["Clerk"], "previous": step - 1}).rowcount == 0:
+        stored = session.get_one(Progress, tx["Clerk"]).step
+        if stored != step:
+            raise AssertionError(f"step {step - 1} was acknowledged, but the database is at step {stored}")
+        return  # an earlier attempt has committed
+
+    common = {"id": tx["NewOrder"], "account": tx["Buyer"], "shop": tx["Shop"]}
+    match tx["Kind"]:
+        case "order":
+            session.delete(session.get_one(Order, tx["OldOrder"]))
+            session.add(Order(**common, product=tx["Product"], amount=Decimal(cents) / 100, status="new"))
+        case "payment":
+            session.get_one(Account, tx["Buyer"]).cents -= cents
+            session.get_one(Account, tx["Seller"]).cents += cents
+            session.add(Payment(**common, cents=cents, paid_at=datetime.fromisoformat(tx["PaidAt"])))
+        case "status":
+            session.get_one(Order, tx["ChangedOrder"]).status = tx["Status"]
+
+
+def serve(clerk: int) -> None:
+    with open(3 + 2 * clerk) as requests, open(4 + 2 * clerk, "w", buffering=1) as responses:
+        for line in requests:
+            url, tx = line.split(maxsplit=1)
+            try:
+                with Session(engine_of(url), autoflush=False) as session, session.begin():
+                    apply(session, json.loads(tx))
+                print("ok", file=responses)
+            except sa.exc.DBAPIError as error:
+                print(repr(error.orig), file=responses)
 
 
 if __name__ == "__main__":
-    main()
+    for number in range(int(sys.argv[1])):
+        threading.Thread(target=serve, args=[number]).start()
