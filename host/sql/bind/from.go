@@ -120,8 +120,9 @@ func (b *Binder) namedTable(name ast.SQLName, with *namedQuery) *scope {
 func (b *Binder) tableNames(with *namedQuery) (names []string) {
 	if b.env.Catalog != nil {
 		for def := range b.env.Catalog.OfKind(ident.KindRelay) {
-			if !strings.Contains(string(def.DefName()), "__") {
-				names = append(names, string(def.DefName()))
+			name := string(def.DefName())
+			if !strings.Contains(name, "__") && !ast.BelongsToSession(name) {
+				names = append(names, name)
 			}
 		}
 	}
