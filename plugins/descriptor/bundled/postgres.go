@@ -30,8 +30,8 @@ func Postgres() descriptor.Descriptor {
 			PendingCopies: true,
 			FencesWrites:  true,
 			Changes:       descriptor.ChangesUpserted,
-			RestoreWarning: "cannot move its replication slot back; " +
-				"changes that were acknowledged after the backup are skipped",
+			RestoreWarning: "cannot move its replication slot back; unless it takes a new snapshot, as mirrors and " +
+				"tables with SNAPSHOT do, changes that were acknowledged after the backup are skipped",
 		},
 		Client: withTLS(descriptor.Option{
 			Name: "addr", Type: descriptor.TypeString, Required: true, Secret: true,
