@@ -19,6 +19,8 @@ type Run struct {
 	// suspects had an error when they were last looked at, oldest first. Only the first is looked at again.
 	suspects  []ident.Ref
 	suspected map[ident.Ref]bool
+	// redefined is the index of the last change for which ast.Redefines holds, or 0.
+	redefined int
 }
 
 // NewRun begins a run over a sound base.
@@ -46,6 +48,11 @@ func (r *Run) MemoryGrowth() int64 { return r.c.memory.total }
 // counts from the first change of the run.
 func (r *Run) Add(changes []ast.Statement) (result Candidate, refused fault.Diagnostics) {
 	r.c.found, r.c.hints = nil, maxHints
+	for i, change := range changes {
+		if ast.Redefines(change) {
+			r.redefined = len(r.c.changes) + i
+		}
+	}
 	result.Existed, result.Notices = r.c.apply(changes)
 	r.c.hints = 0 // a name that is missing may still come
 	if r.c.chargeMemory() {
@@ -54,7 +61,9 @@ func (r *Run) Add(changes []ast.Statement) (result Candidate, refused fault.Diag
 	slices.SortStableFunc(r.c.found, func(a, b finding) int { return cmp.Compare(a.change, b.change) })
 	var final findings
 	for _, f := range r.c.found {
-		if !mendable(f.Diagnostic) {
+		// The views over a renamed column are replaced next, one by one. That includes those that the run has created.
+		awaitsReplacement := f.subject.Kind == ident.KindView && f.change < r.redefined
+		if !mendable(f.Diagnostic) && !awaitsReplacement {
 			final = append(final, f)
 		} else if !r.suspected[f.subject] {
 			r.suspects, r.suspected[f.subject] = append(r.suspects, f.subject), true

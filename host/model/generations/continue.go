@@ -82,7 +82,13 @@ func (c *compilation) sameGeneration(ref ident.Ref, old, view *ast.CreateView) *
 		}
 	}
 	corrects := !view.IsUncorrected() && c.isOutdated(old)
-	if sameQuery(old, view) && c.Unchanged(c.After.Dependencies(old)) && !corrects {
+	moved := c.movedColumnsOf(old)
+	if moved != nil {
+		kept.Parts = c.followMovedColumns(old, view, kept.Parts, moved)
+		if kept.Parts == nil {
+			return nil
+		}
+	} else if sameQuery(old, view) && c.Unchanged(c.After.Dependencies(old)) && !corrects {
 		return kept
 	}
 
@@ -108,9 +114,11 @@ func (c *compilation) sameGeneration(ref ident.Ref, old, view *ast.CreateView) *
 
 	// Another version may have compiled the stored parts. They stay if the changes make no difference
 	// to this compiler.
-	before := c.plan(c.Before, old, compiled.Generation, replayed)
-	if !maps.Equal(c.computation(before.Parts), computation) && !c.ignoresAddedColumns(old, view) {
-		return nil
+	if moved == nil { // otherwise followMovedColumns has compared the plans
+		before := c.plan(c.Before, old, compiled.Generation, replayed)
+		if !maps.Equal(c.computation(before.Parts), computation) && !c.ignoresAddedColumns(old, view) {
+			return nil
+		}
 	}
 	if compiled.Layout != nil {
 		compiled.Layout = new(*compiled.Layout)

@@ -242,7 +242,7 @@ func (c *compilation) clearOutdatedStatements(view *ast.CreateView, compiled *as
 		}
 		// The plans replay no table, because an ingestor would decode even the columns that are not read.
 		earlier.Name = view.Name
-		earlier.Compiled = &ast.Compiled{Generation: compiled.Generation, Layout: r.Layout}
+		earlier.Compiled = &ast.Compiled{Generation: compiled.Generation, Layout: r.Layout, Uses: compiled.Uses}
 		if !c.plansAlike(earlier, asWritten(earlier)) {
 			compiled.Retained[i].Statement = ""
 		}

@@ -48,7 +48,14 @@ func (p *Planner) PinColumns(d Domain, earlier catalog.Catalog, view *ast.Create
 	// The plans also differ if an input has changed in other ways. So each catalog compares the two
 	// texts: they must agree in the earlier one, and the pinned one is needed if they no longer do.
 	// A listed column cannot be dropped, so unused ones are left out unless the plan needs them, as for a key.
-	all := func(_ *ast.Query, item *ast.FromItem) []string { return columns[d.After.InputName(item)] }
+	mayFollow := !hasStar(view.Query) && !MayRebindName(earlier, d.After, view)
+	all := func(q *ast.Query, item *ast.FromItem) []string {
+		remaining := columns[d.After.InputName(item)]
+		if mayFollow && q.ConvertsRowToJSON(item, remaining) { // as in PostgreSQL, it gets the new columns
+			return nil
+		}
+		return remaining
+	}
 	used := func(q *ast.Query, item *ast.FromItem) []string { return q.UsedColumns(item, all(q, item)) }
 	pinned := rename.WithColumns(d.After, view, used)
 	isEquivalent := pinned != nil && maps.Equal(intended, plan(earlier, pinned))
@@ -67,6 +74,16 @@ func (p *Planner) PinColumns(d Domain, earlier catalog.Catalog, view *ast.Create
 		"replace the view later in the same transaction, or drop it first")
 	err.Related = changed
 	return view.Query, fault.Diagnostics{err}
+}
+
+// hasStar reports whether a query or one of its subqueries selects * or t.*.
+func hasStar(q *ast.Query) (found bool) {
+	ast.InspectSQL(q, func(node any) bool {
+		item, ok := node.(*ast.SelectItem)
+		found = found || ok && item.Expr.Kind == ast.SQLStar
+		return !found
+	})
+	return found
 }
 
 // MayRebindName reports whether a name in a view can stand for another column than in an earlier

@@ -60,6 +60,7 @@ func (c *compilation) planFrom(
 ) *Outcome {
 	env, lookups := c.ViewEnvironment(definitions, view, generation)
 	env.Keep = keep
+	env.FormerFields = c.formerFields
 	env.Serial = c.serialOf(view, generation)
 	env.Replay = func(name ident.Name) bool {
 		table := c.ref(ident.KindTable, name)

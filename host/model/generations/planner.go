@@ -9,6 +9,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model/astutil"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/sql/sqlapi"
 )
 
 // A Request has what the caller of a check knows about views beside the statements.
@@ -87,6 +88,8 @@ type compilation struct {
 	// must then get the inputs that it got for the staging, so that it generates the same parts.
 	adopted *ast.PendingGeneration
 	rewound []ident.Ref
+	// formerFields is set only by withOldNames.
+	formerFields sqlapi.FormerFields
 }
 
 func (c *compilation) compileView(ref ident.Ref, view *ast.CreateView) *Outcome {

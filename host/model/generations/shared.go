@@ -35,7 +35,7 @@ func sharedViews(definitions catalog.Catalog, view *ast.CreateView, parts []ast.
 func (c *compilation) followSharedViews(ref ident.Ref, old, view *ast.CreateView) *Outcome {
 	compiled := astutil.CompiledOf(old)
 	isReplaced := c.planner.HasStatement(ref) && !sameQuery(old, view) // PinColumns changes only the text
-	if isReplaced || !c.plansAlike(old, view) {
+	if isReplaced || c.movedColumnsOf(old) != nil || !c.plansAlike(old, view) {
 		return nil
 	}
 	out := &Outcome{Compiled: &compiled}
@@ -74,7 +74,7 @@ func (c *compilation) followSharedViews(ref ident.Ref, old, view *ast.CreateView
 func (c *compilation) plansAlike(old, view *ast.CreateView) bool {
 	compiled := astutil.CompiledOf(old)
 	replayed := func(table ident.Ref) bool { return slices.Contains(compiled.Replayed, astutil.ObjectOf(table)) }
-	next := c.planText(c.After, view, compiled.Generation, replayed)
+	next := c.withOldNames(c.movedColumnsOf(old)).planText(c.After, view, compiled.Generation, replayed)
 	return len(next) > 0 && maps.Equal(c.planText(c.Before, old, compiled.Generation, replayed), next)
 }
 

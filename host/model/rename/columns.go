@@ -68,6 +68,12 @@ func WithRenamedColumns(
 		}
 		edits = append(edits, textEdit{span, subquery})
 	}
+	return withEditedQuery(view, text, edits)
+}
+
+// withEditedQuery returns a copy of a view with the query that its printed text has after some edits.
+// It returns nil if that text is invalid.
+func withEditedQuery(view *ast.CreateView, text string, edits []textEdit) *ast.CreateView {
 	tree, errs := parse.Statement(applyEdits(text, edits))
 	if len(errs) > 0 {
 		return nil

@@ -50,6 +50,34 @@ func (q *Query) UsedColumns(item *FromItem, columns []string) []string {
 	return used
 }
 
+// ConvertsRowToJSON reports whether q may pass the whole row of an operand of FROM to a JSON function, as in
+// to_jsonb(t). The result then has the names of the operand's columns, which the caller supplies.
+func (q *Query) ConvertsRowToJSON(item *FromItem, columns []string) (found bool) {
+	alias := cmp.Or(item.Alias.Text, LastPart(item.Name.Text))
+	isAlias := func(e *SQLExpr) bool {
+		return e != nil && e.Kind == SQLColumn && len(e.Names) == 1 && strings.EqualFold(e.Names[0].Text, alias)
+	}
+	isRow := func(e *SQLExpr) bool {
+		return e.Kind == SQLStar && isAlias(e.Star.Of) || isAlias(e) && !slices.Contains(columns, alias)
+	}
+
+	// Another SELECT may use the alias for something else, as (SELECT a FROM t) AS t does.
+	InspectSQL(q, func(node any) bool {
+		sel, ok := node.(*Select)
+		if !ok || !sel.From.hasPlainOperand(item) {
+			return true
+		}
+		InspectSQL(sel, func(node any) bool {
+			call, ok := node.(*SQLExpr)
+			isJSONCall := ok && call.Kind == SQLCall && strings.Contains(call.Text, "json")
+			found = found || isJSONCall && slices.ContainsFunc(call.Args, isRow)
+			return !found
+		})
+		return false
+	})
+	return found
+}
+
 // selectsByName reports whether item is a plain operand of a SELECT that has no *, NATURAL JOIN or
 // other way to read a column without naming it or its table.
 func (q *Query) selectsByName(item *FromItem) bool {

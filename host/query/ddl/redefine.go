@@ -138,7 +138,7 @@ func (r *Rewrite) Redefine(zone string) (statements []string) {
 			created = append(created, print.Statement(r.indexes[i]))
 		}
 	}
-	return slices.Concat(statements, altered, created)
+	return slices.Concat(statements, altered, r.adaptedViews, created)
 }
 
 // changedLabels returns the value of the ast.SetLabels that leads from some labels to others.

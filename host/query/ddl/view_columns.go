@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
+	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/model/rename"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/print"
@@ -15,10 +16,8 @@ import (
 // AdaptViews must follow the last change of a rewrite. It fails if a view may use a dropped column. New columns need
 // no check, because the model keeps views from reading them.
 //
-// A view is stored as text. If it may use the old or the new name of a renamed column, the table is copied and the view
-// is replaced with one that reads the old names. After ALTER TABLE t RENAME a TO b, for example:
-//
-//	SELECT sum(a) FROM (SELECT b AS a FROM t) AS t
+// A view is stored as text. If it may use the old or the new name of a renamed column, it is replaced with one that
+// has the same columns. The model keeps its state unless its values change, as those of to_jsonb(t) do.
 func (d *Draft) AdaptViews(r *Rewrite) error {
 	// kept and dropped have the old names. renamed has both names of each column in newNames.
 	var kept, dropped, renamed []string
@@ -41,12 +40,6 @@ func (d *Draft) AdaptViews(r *Rewrite) error {
 	mayUse := func(view *ast.CreateView, columns []string) bool {
 		return len(columns) > 0 && len(d.Catalog.AffectedItems(view.Query, table, columns)) > 0
 	}
-	usedColumns := func(q *ast.Query, item *ast.FromItem) []string {
-		if d.Catalog.InputName(item) != table {
-			return nil
-		}
-		return q.UsedColumns(item, kept)
-	}
 	for _, reader := range readersIn(d.Catalog, r.before) {
 		view, ok := reader.(*ast.CreateView)
 		if ok && mayUse(view, dropped) {
@@ -55,16 +48,41 @@ func (d *Draft) AdaptViews(r *Rewrite) error {
 		if !ok || !mayUse(view, renamed) {
 			continue
 		}
-		adapted := rename.WithRenamedColumns(d.Catalog, view, usedColumns, newNames)
+		adapted := d.withNewNames(view, table, kept, newNames)
 		if adapted == nil {
 			return errViewDepends("VIEW " + string(view.DefName()))
 		}
 		adapted.OrReplace = true
 		if text := print.Statement(adapted); !slices.Contains(r.adaptedViews, text) {
-			r.adaptedViews, r.needsCopy = append(r.adaptedViews, text), true
+			r.adaptedViews = append(r.adaptedViews, text)
 		}
 	}
 	return nil
+}
+
+// withNewNames returns a view that follows the renamed columns of a table, or nil if there is none. columns has
+// the old names of all that remain.
+func (d *Draft) withNewNames(
+	view *ast.CreateView, table ident.Name, columns []string, newNames map[string]string,
+) *ast.CreateView {
+	if adapted := rename.WithColumnReferences(d.Catalog, view, table, newNames); adapted != nil {
+		return adapted
+	}
+
+	// A subquery supplies the old names, as in (SELECT b AS a FROM t) AS t. Those must not become keys of JSON.
+	needsNewNames := false
+	usedColumns := func(q *ast.Query, item *ast.FromItem) []string {
+		if d.Catalog.InputName(item) != table {
+			return nil
+		}
+		needsNewNames = needsNewNames || q.ConvertsRowToJSON(item, columns)
+		return q.UsedColumns(item, columns)
+	}
+	adapted := rename.WithRenamedColumns(d.Catalog, view, usedColumns, newNames)
+	if needsNewNames {
+		return nil
+	}
+	return adapted
 }
 
 func errViewDepends(subject string) error {

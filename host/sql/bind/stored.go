@@ -100,7 +100,8 @@ func (b *Binder) addRelay(name ident.Name, fields []plan.Field, layout *ast.Layo
 		if b.markedSensitive != nil && b.markedSensitive(name, f.Name) {
 			fields[i].Type.Sensitive = true
 		}
-		field := plan.SourceField{Field: f.Name, Stored: fields[i].Type}
+		former := b.env.FormerFields[name][f.Name]
+		field := plan.SourceField{Field: cmp.Or(former.Name.Name, f.Name), Stored: fields[i].Type}
 		field.ProcessingTime = slices.Contains(layout.ProcessingTimes, f.Name)
 		if t, ok := layout.Times[f.Name]; ok {
 			field.Time = new(plan.EventTime(t))
@@ -161,6 +162,12 @@ func (b *Binder) storedFields(def ast.Definition) []plan.Field {
 	return viewColumns(schema, def.Head().Compiled.Updating)
 }
 
+// nameInPlan returns the name of the column that scans a field. Private fields are named after it.
+func (b *Binder) nameInPlan(relation ident.Name, f plan.Field) string {
+	former := b.env.FormerFields[relation][f.Name]
+	return cmp.Or(former.ExternalName, string(former.Name.Name), f.SQLName())
+}
+
 // scanRelay returns a Scan with new columns.
 func (b *Binder) scanRelay(relay *storedRelay) *scope {
 	scan := &plan.Scan{Place: b.step(), Source: &relay.Source}
@@ -168,7 +175,7 @@ func (b *Binder) scanRelay(relay *storedRelay) *scope {
 	position := 0
 	for i, f := range relay.columns {
 		b.Spend()
-		column := b.NewColumn(f.SQLName(), f.Type)
+		column := b.NewColumn(b.nameInPlan(relay.Name, f), f.Type)
 		column.FromParameter = strings.HasPrefix(column.Name, sqlapi.ExcludedPrefix)
 		b.typeNames[column] = nil
 		if relay.Table != nil && i < len(relay.Table.Columns) {

@@ -62,11 +62,17 @@ type Environment struct {
 	// NarrowColumns has the names of the columns of a table that must remain a DATETIME, because their
 	// stored values are.
 	NarrowColumns []string
+	// FormerFields is nil unless the plan is only to be compared with one from before a change of columns.
+	FormerFields FormerFields
 	// AdHoc is set for a query that runs once. It then uses only Catalog, Dialect and Extend of the other fields.
 	AdHoc *AdHoc
 	// Extend adds the domain's user functions and hash maps to a scope.
 	Extend func(expr.Scope) expr.Scope
 }
+
+// FormerFields maps a table and the name of one of its fields to the field whose names a plan uses instead.
+// The query itself uses the present names.
+type FormerFields map[ident.Name]map[ident.Name]ast.FieldDecl
 
 // Plan is a compiled view. That of a table has only Definitions, Layout, and the types and routines in Reads.
 type Plan struct {

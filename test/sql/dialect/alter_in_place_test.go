@@ -67,6 +67,40 @@ func TestChangesInPlace(t *testing.T) {
 	}
 }
 
+func TestViewsKeepStateThroughRenames(t *testing.T) {
+	queries := []string{
+		"SELECT a, sum(b), count(*) FROM t GROUP BY a",
+		"SELECT x.id, x.a::text, max(u.b) FROM t x LEFT JOIN u ON x.a = u.id GROUP BY x.id",
+		"SELECT * FROM t WHERE b > 1",
+		"SELECT t.id, u.id AS other FROM u JOIN t USING (b)",
+		"SELECT DISTINCT ON (a) a, b AS c FROM t ORDER BY a, b DESC",
+		"SELECT id, rank() OVER (PARTITION BY a ORDER BY b) FROM t WHERE EXISTS (SELECT 1 FROM u WHERE u.id = a)",
+		"SELECT sum(twice) FROM inlined",
+		"SELECT max(sum) FROM v0",
+	}
+	p := newPair(t)
+	p.run("CREATE TABLE t (id int PRIMARY KEY, a int, b int); CREATE TABLE u (id int, b int); INSERT INTO u VALUES (1, 2), (2, 3)")
+	p.ours.Run("CREATE VIEW inlined NOT MATERIALIZED AS SELECT 2 * a AS twice FROM t")
+	p.theirs.Run("CREATE VIEW inlined AS SELECT 2 * a AS twice FROM t")
+	for i, query := range queries {
+		p.run(fmt.Sprintf("CREATE VIEW v%d AS %s", i, query))
+	}
+	for round, change := range []string{
+		`ALTER TABLE t RENAME a TO "Unit Price"`,
+		`BEGIN; ALTER TABLE t RENAME b TO a; ALTER TABLE t RENAME "Unit Price" TO b; COMMIT`,
+		"ALTER TABLE t RENAME id TO c",
+	} {
+		p.run(fmt.Sprintf("INSERT INTO t SELECT 10 * %d + g, g %% 3, g FROM generate_series(1, 5) g", round))
+		p.run(change)
+		p.run(fmt.Sprintf("DELETE FROM t WHERE (to_jsonb(t) ->> '%s')::int %% 10 = 2", []string{"id", "id", "c"}[round]))
+		for i := range queries {
+			sql := fmt.Sprintf("SELECT to_jsonb(v)::text FROM v%d v ORDER BY 1", i)
+			nodes.Equal(t, p.ours.Run(sql), p.theirs.Run(sql))
+			nodes.Contains(t, p.ours.Run(fmt.Sprint("DESCRIBE VIEW v", i)), "generation: 1\n")
+		}
+	}
+}
+
 // TestChangesOfRowsEqualPostgreSQL leaves rows in many layouts, and reads them by scans, indexes and views.
 func TestChangesOfRowsEqualPostgreSQL(t *testing.T) {
 	x := &interleaving{pair: newPair(t), t: t}

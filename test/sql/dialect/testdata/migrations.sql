@@ -21,6 +21,27 @@ SELECT *, obj_description('whole'::regclass, 'pg_class') FROM whole WHERE a = 30
 SELECT * FROM aged ORDER BY n
 ALTER TABLE t DROP "Amount"
 
+-- A view that is created again over another column of the same name does not keep its rows.
+CREATE TABLE r (id int PRIMARY KEY, a int, b int); INSERT INTO r VALUES (1, 10, 20); CREATE VIEW total AS SELECT sum(a) a, sum(b) b FROM r
+BEGIN; DROP VIEW total; ALTER TABLE r DROP b, ADD b int DEFAULT 5; CREATE VIEW total AS SELECT sum(a) a, sum(b) b FROM r; COMMIT
+TABLE total
+BEGIN; DROP VIEW total; ALTER TABLE r RENAME a TO x; ALTER TABLE r RENAME b TO a; ALTER TABLE r RENAME x TO b
+CREATE VIEW total AS SELECT sum(a) a, sum(b) b FROM r; COMMIT
+TABLE total
+
+-- A migration renames a column of a view that it has created.
+BEGIN; CREATE TABLE fresh (a int); CREATE VIEW early AS SELECT a FROM fresh; ALTER TABLE fresh RENAME a TO b; INSERT INTO fresh VALUES (1)
+COMMIT; TABLE early
+
+-- The keys of a row as JSON follow its table.
+CREATE VIEW docs AS SELECT id, a, to_jsonb(r) FROM r; CREATE VIEW doc AS SELECT json_agg(x.*)::text FROM r x
+ALTER TABLE r RENAME a TO c
+SELECT * FROM docs, doc
+ALTER TABLE r ADD d int
+ALTER TABLE r ADD e int DEFAULT 1
+SELECT * FROM docs, doc
+ALTER TABLE r ADD f int, ADD f int
+
 -- Rails validates a constraint in a migration of its own, and dumps tune their tables.
 ALTER TABLE u ADD CONSTRAINT positive CHECK (b > 0) NOT VALID; ALTER TABLE u VALIDATE CONSTRAINT positive
 ALTER TABLE u VALIDATE CONSTRAINT absent
