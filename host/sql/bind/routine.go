@@ -9,6 +9,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/sql/plan"
 	"github.com/nervix-go/nervix/host/sql/scalar"
@@ -95,7 +96,7 @@ func (c *clause) inlineRoutine(routine *ast.CreateRoutine, call *ast.SQLExpr) *p
 func (c *clause) routineArguments(routine *ast.CreateRoutine, call *ast.SQLExpr) []*plan.Expr {
 	mismatch := func() {
 		c.Fail(fault.QueryFunction, fmt.Sprintf("the arguments do not match the function %s%s", routine.DefName(), routine.Text),
-			"pass one value for each parameter without a default")
+			"pass one value for each parameter without a default, and cast those of a wider or another type")
 	}
 	args := make([]*plan.Expr, len(routine.Parameters))
 	for i, written := range call.Args {
@@ -105,7 +106,11 @@ func (c *clause) routineArguments(routine *ast.CreateRoutine, call *ast.SQLExpr)
 		if i < 0 || i >= len(args) || args[i] != nil {
 			mismatch()
 		}
-		args[i] = c.convertTo(routine.Parameters[i], c.expression(written))
+		value := c.expression(written)
+		if !scalar.ConvertsImplicitly(value.Type, c.routineType(routine.Parameters[i])) {
+			mismatch()
+		}
+		args[i] = c.convertTo(routine.Parameters[i], value)
 	}
 	for i, parameter := range routine.Parameters {
 		if args[i] == nil && parameter.Default == nil {
@@ -133,10 +138,18 @@ func parameterIndex(routine *ast.CreateRoutine, e *ast.SQLExpr) int {
 	})
 }
 
+// routineType returns the type of a parameter or result. As in PostgreSQL, the digits of a numeric are ignored.
+func (b *Binder) routineType(declared ast.TableColumn) plan.Type {
+	names := declared.TypeNames
+	if declared.Type.Leaf() == types.Decimal {
+		names = []string{"NUMERIC"}
+	}
+	return b.PostgresType(castTarget(declared.Cast("cast", nil)), names, declared.Spelling)
+}
+
 // convertTo converts a value to the type of a parameter or result.
 func (b *Binder) convertTo(declared ast.TableColumn, value *plan.Expr) *plan.Expr {
-	to := b.PostgresType(castTarget(declared.Cast("cast", nil)), declared.TypeNames, declared.Spelling)
-	value = b.PostgresCast(value, to, 0, false)
+	value = b.PostgresCast(value, b.routineType(declared), 0, false)
 	if enum := declared.Spelling.Enum; enum != "" {
 		return b.asEnum(value, enum, false)
 	}

@@ -125,6 +125,13 @@ func (t pgType) coercesTo(to pgType) bool {
 	return t == to || t == pgUnknown || t == "bpchar" && to == "text"
 }
 
+// ConvertsImplicitly reports whether PostgreSQL passes a value of one type for a parameter of another.
+func ConvertsImplicitly(from, to plan.Type) bool {
+	given, wanted := pgTypeOf(from), pgTypeOf(to)
+	areTexts := given.preferred() == "text" && wanted.preferred() == "text"
+	return given.coercesTo(wanted) || areTexts || given == "time" && wanted == "interval"
+}
+
 // assignsTo reports whether a value of type t can be written to a column without a cast.
 func (t pgType) assignsTo(to pgType) bool {
 	if t.isArray() && to.isArray() {

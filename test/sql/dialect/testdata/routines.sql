@@ -4,6 +4,12 @@ CREATE FUNCTION half(n int) RETURNS int LANGUAGE sql IMMUTABLE BEGIN ATOMIC SELE
 CREATE FUNCTION quarter(n int) RETURNS int AS 'SELECT half(half(quarter.n))' LANGUAGE sql IMMUTABLE
 SELECT gross(10), gross(10, 0.5), gross(rate => 0.1, net => 1.234), tag('a', 1), tag('a', NULL), public.quarter(9)
 SELECT half(1, 2)
+SELECT half(1.5)
+SELECT half(1::bigint)
+SELECT tag(1, 1)
+SELECT half('1'::text)
+SELECT half(3::smallint), half('3'), half(NULL), tag('a'::char(2), 1), tag('a'::varchar, 1), tag('a'::name, 1)
+CREATE FUNCTION cents(n numeric(5,2)) RETURNS numeric(5,1) LANGUAGE sql RETURN n * 100; SELECT cents(1234.56789)
 SELECT public.absent(1)
 !CREATE FUNCTION broken(n int) RETURNS int LANGUAGE sql RETURN m
 !CREATE FUNCTION reads() RETURNS bigint LANGUAGE sql AS 'SELECT count(*) FROM pg_class'
