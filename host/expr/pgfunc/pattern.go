@@ -5,6 +5,7 @@ package pgfunc
 import (
 	"cmp"
 	"regexp"
+	"regexp/syntax"
 	"slices"
 	"strings"
 	"unicode"
@@ -187,12 +188,26 @@ func (p *pattern) translateBracket(bracket string) (_ string, valid bool) {
 }
 
 // regexpSyntax returns a pattern of RE2 that matches in the same texts.
-func regexpSyntax(c *Call) (string, error) {
-	p, err := translatePattern(c.Args[0], c.Args[1])
+func regexpSyntax(c *Call) (string, error) { return patternForRE2(c.Args[0], c.Args[1]) }
+
+func patternForRE2(source, flags string) (string, error) {
+	p, err := translatePattern(source, flags)
 	if err != nil || p.hasBoundary {
 		return "", cmp.Or(err, errPattern)
 	}
 	return p.translated, nil
+}
+
+// CheckPattern returns the error that the operator ~ would give for a regular expression, or nil.
+func CheckPattern(source, flags string) error {
+	translated, err := patternForRE2(source, flags)
+	if err != nil {
+		return err
+	}
+	if _, err := syntax.Parse(translated, syntax.Perl); err != nil {
+		return errPattern
+	}
+	return nil
 }
 
 // similarPattern converts a pattern of SIMILAR TO to a regular expression of PostgreSQL.

@@ -106,6 +106,8 @@ type TypeSpelling struct {
 	HasLength bool
 	// Enum names the CreateType that was written. The stored type is then STRING.
 	Enum ident.Name `shape:"omitzero"`
+	// Placeholder names a type without values, such as "PG_LSN", in a cast. The stored type is then STRING.
+	Placeholder string `shape:"omitzero"`
 }
 
 // CallQualifier returns the x of a call x.f(..), or "". The parser makes x the first argument, because

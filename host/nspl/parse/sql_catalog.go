@@ -69,15 +69,28 @@ func (p *parser) resolveInformationSchemaType() {
 	}
 }
 
-// placeholderTypes are in pg_type, but have no values here. Clients cast NULL to them for a column that they omit.
-var placeholderTypes = strings.Fields("ANYARRAY ANYELEMENT CID CSTRING PG_LSN RECORD TID UNKNOWN VOID XML")
+// placeholderTypes are in pg_type, but have no values here. Clients cast to them for a column that is always null.
+var placeholderTypes = strings.Fields(
+	"ANYARRAY ANYELEMENT CID CSTRING INET INTERNAL PG_LSN RECORD TID TIMETZ TRIGGER UNKNOWN VOID XML")
 
-// resolvePlaceholderType turns one of those at the cursor into TEXT.
-func (p *parser) resolvePlaceholderType() {
+// resolvePlaceholderType turns one of those at the cursor into TEXT, and returns its name. Otherwise it returns "".
+func (p *parser) resolvePlaceholderType() (name string) {
 	p.skipCatalogSchema()
-	if p.sql.interactive && p.tok.IsWord(placeholderTypes...) {
+	switch {
+	case !p.sql.interactive:
+	case p.tok.IsWord(placeholderTypes...):
+		name = p.keyword()
+	case p.atWords("TIME", "WITH") && lex.After(p.src, p.peek()).IsWord("TIME"):
+		name = "TIMETZ"
+		p.expect("TIME WITH TIME")
+		if !p.is("ZONE") {
+			p.fail()
+		}
+	}
+	if name != "" {
 		p.tok.Text = "text"
 	}
+	return name
 }
 
 // unwrapOperator turns OPERATOR(pg_catalog.~) at the cursor into one token with the sign inside.

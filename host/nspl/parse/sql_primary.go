@@ -254,14 +254,13 @@ func (p *parser) sqlCase(start int) *ast.SQLExpr {
 // sqlCast parses a type and converts x to it. The function is "cast" or "try_cast".
 func (p *parser) sqlCast(start int, function string, x *ast.SQLExpr) *ast.SQLExpr {
 	p.sql.typeNames = nil
-	if x.Kind == ast.SQLNull {
-		p.resolvePlaceholderType()
-	}
+	placeholder := p.resolvePlaceholderType()
 	target := p.sqlType()
 	x = p.sqlNode(start, ast.SQLCast, function, x)
 	x.Type = target
 	x.TypeNames = p.sql.typeNames
 	x.Spelling = p.sql.spelling
+	x.Spelling.Placeholder = placeholder
 	return x
 }
 

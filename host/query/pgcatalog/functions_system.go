@@ -12,7 +12,9 @@ import (
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/expr/pgfunc"
+	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/query/pgtypes"
+	"github.com/nervix-go/nervix/host/sql/sqlapi"
 )
 
 var processStart = currentTime()
@@ -119,6 +121,16 @@ func addObjectFunctions(t *functionTable) {
 		return valueIf(c.int(0) == btreeOID, slices.Contains([]string{"can_order", "can_unique", "can_multi_col"}, c.text(1)))
 	})
 	t.add("pg_get_serial_sequence(text, text) text", serialSequence)
+	t.add(sqlapi.CheckedPattern+"(text, text) text", func(c *call) value {
+		if err := pgfunc.CheckPattern(c.text(0), c.text(1)); err != nil {
+			fail(fault.QueryOption, "%v", err)
+		}
+		return c.args[0]
+	})
+	t.add(sqlapi.RejectValue+"(text) text", func(c *call) value {
+		fail(fault.SQLUnsupported, "values of the type %s are not supported", c.text(0))
+		return nil
+	})
 	t.add("pg_get_expr(text, oid, bool?) text", func(c *call) value { return c.args[0] })
 	ofObject("pg_get_constraintdef(oid, bool?) text", constraintObject, func(c *call, o *object) value {
 		if o.reference != nil {

@@ -189,6 +189,19 @@ func TestParametersTakeTheTypeOfTheirContext(t *testing.T) {
 	require.Equal(t, mustRun(t, sessionWith(1), text, "3", "'; --", "public.t0", "{20}", "1"), "3|'; --|c3")
 }
 
+// Programs of release 0.6 get these codes. PostgreSQL has others.
+func TestCodesOfReleasedErrors(t *testing.T) {
+	check := func(want fault.Code, text string, arguments ...string) {
+		t.Helper()
+		_, err := run(t.Context(), sessionWith(1), text, arguments...)
+		require.Equal(t, codeOf(err), want)
+	}
+	check(fault.QueryOption, "SELECT 1 FROM pg_class WHERE relname ~ '('")
+	check(fault.QueryOption, "SELECT 1 FROM pg_class WHERE relname !~* $1", "[")
+	check(fault.QueryOption, "SELECT 1 FROM pg_class LIMIT -1")
+	check(fault.SQLUnsupported, "SELECT relname::text::xml FROM pg_class")
+}
+
 func TestSettingsNeedNoDefinitions(t *testing.T) {
 	session := sessionWith(0)
 	session.Definitions = nil

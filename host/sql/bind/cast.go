@@ -88,6 +88,21 @@ func (c *clause) cast(e *ast.SQLExpr) *plan.Expr {
 	return c.withoutOrigin(value)
 }
 
+// placeholderCast binds a cast to a type that has no values. In a query of the catalog, only the rows in which
+// the operand is not null fail.
+func (c *clause) placeholderCast(e *ast.SQLExpr) *plan.Expr {
+	name, null := e.Spelling.Placeholder, plan.Null(plan.Type{Type: e.Type})
+	switch {
+	case e.Args[0].Kind == ast.SQLNull:
+		return null
+	case !c.ReadsOnlyCatalog():
+		c.Fail(fault.SQLUnsupported, "the type "+name+" is not supported", "use TEXT, or for a time TIME or TIMESTAMPTZ")
+	}
+	isPresent := plan.IsNotNull(c.PostgresUnify(c.expression(e.Args[0]))[0])
+	failure := c.CatalogFunction(sqlapi.RejectValue, plan.OnlyIf(isPresent, plan.String(name)))
+	return c.PostgresCast(failure, null.Type, 0, false)
+}
+
 // isBareNumericParameter reports whether a cast is $1::NUMERIC, perhaps with other casts in between. Drivers
 // write that to state a type, and do not expect its fixed scale.
 func isBareNumericParameter(cast *ast.SQLExpr) bool {

@@ -124,6 +124,9 @@ func (c *clause) expression(e *ast.SQLExpr) *plan.Expr {
 	if c.intercept != nil {
 		value = c.intercept(e)
 	}
+	if value == nil && e.Spelling.Placeholder != "" {
+		value = c.placeholderCast(e)
+	}
 	if value == nil && c.Dialect.Postgres {
 		value = c.translatePostgres(e)
 	}

@@ -71,7 +71,11 @@ func (c *clause) rowCount(e *ast.SQLExpr, omitted int64) *plan.Expr {
 	defer c.At(e.Span)()
 	count := c.Fold(plan.Coalesce(c.Cast(c.expression(e), plan.TypeOf(types.I64)), plan.Integer(omitted)))
 	if count.IsInteger() && count.Int < 0 || count.IsVolatile() {
-		c.Fail(fault.SQLType, "LIMIT and OFFSET cannot be negative or volatile", "write a number of rows")
+		code := fault.SQLType
+		if c.ReadsOnlyCatalog() { // clients of release 0.6 get this code
+			code = fault.QueryOption
+		}
+		c.Fail(code, "LIMIT and OFFSET cannot be negative or volatile", "write a number of rows")
 	}
 	return count
 }

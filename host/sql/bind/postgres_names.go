@@ -104,6 +104,9 @@ var postgresTypeNames = map[types.Scalar]string{
 
 // postgresTypeName returns the name of the type of a cast, or of its elements.
 func postgresTypeName(e *ast.SQLExpr) string {
+	if e.Spelling.Placeholder != "" {
+		return strings.ToLower(e.Spelling.Placeholder)
+	}
 	switch name := cmp.Or(e.TypeNames...); name {
 	case "JSON", "UUID", "TIMESTAMPTZ":
 		return strings.ToLower(name)

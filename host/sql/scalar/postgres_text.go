@@ -8,8 +8,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/nervix-go/nervix/host/expr/pgfunc"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/sql/plan"
+	"github.com/nervix-go/nervix/host/sql/sqlapi"
 )
 
 func init() {
@@ -212,10 +214,18 @@ func (b *Builder) pgOption(x *plan.Expr, words string) string {
 
 var wordBoundary = regexp.MustCompile(`\\[mMyY]`)
 
+// isValidPattern reports whether a regular expression is a constant without errors.
+func isValidPattern(pattern, flags *plan.Expr) bool {
+	return pattern.Op == plan.OpLiteral && flags.Op == plan.OpLiteral && pgfunc.CheckPattern(pattern.Text, flags.Text) == nil
+}
+
 func pgRegexpLike(b *Builder, args []*plan.Expr) *plan.Expr {
 	if args[1].Op == plan.OpLiteral && wordBoundary.MatchString(args[1].Text) { // it needs a check of the text
 		count := b.PostgresFunction("regexp_count", args[0], args[1], b.PostgresNumber("1"), args[2])
 		return b.Operator(">", count, plan.Integer(0))
+	}
+	if b.ReadsOnlyCatalog() && !isValidPattern(b.Fold(args[1]), b.Fold(args[2])) {
+		args[1] = b.catalogCall(sqlapi.CheckedPattern, args[1:]...)
 	}
 	return b.Call("sql_regexp_matches", args[0], pgKernel("regexp")(b, args[1:]))
 }

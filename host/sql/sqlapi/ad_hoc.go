@@ -286,3 +286,11 @@ type Constraint struct {
 	// set if there can be several values. A null then does not bound an inequality.
 	Redundant bool
 }
+
+// CheckedPattern names the function of the catalog that returns a regular expression, given its flags. For an invalid
+// one it fails with fault.QueryOption, which the clients of release 0.6 get in a query of the catalog.
+const CheckedPattern = "_checked_pattern"
+
+// RejectValue names the function of the catalog that fails for a value of an unsupported type. It takes the name
+// of the type, or null if the value is null, and then returns null.
+const RejectValue = "_reject_value"
