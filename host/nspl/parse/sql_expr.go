@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/lex"
@@ -97,6 +98,9 @@ func (p *parser) nestedBinary(least int) *ast.SQLExpr {
 func (p *parser) sqlBinary(least int) *ast.SQLExpr {
 	start := p.tok.Span.Offset
 	x := p.sqlUnary()
+	if x.IsCall("row") && p.is("OVERLAPS") && (p.peek().IsSign("(") || p.peek().IsWord("ROW")) {
+		x = p.overlaps(start, x)
+	}
 	for {
 		for _, word := range sqlOperatorWords {
 			p.expected.add(word, groupOperator)
@@ -115,6 +119,17 @@ func (p *parser) sqlBinary(least int) *ast.SQLExpr {
 			x = p.sqlInfix(start, x, operator)
 		}
 	}
+}
+
+// overlaps parses the rest of `(a, b) OVERLAPS (c, d)`, and returns the call overlaps(a, b, c, d).
+func (p *parser) overlaps(start int, left *ast.SQLExpr) *ast.SQLExpr {
+	p.advance()
+	right := p.nestedBinary(sqlLevelSign)
+	if len(left.Args) != 2 || !right.IsCall("row") || len(right.Args) != 2 {
+		p.refuse(fault.SyntaxUnexpected, p.spanFrom(start), "OVERLAPS needs two values on each side",
+			"write (start, end) OVERLAPS (start, end)")
+	}
+	return p.sqlNode(start, ast.SQLCall, "overlaps", slices.Concat(left.Args, right.Args)...)
 }
 
 // infixOperator returns the current token as a key of sqlLevels, or "" if it is known to be no operator.

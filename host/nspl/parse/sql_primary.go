@@ -222,11 +222,29 @@ func (p *parser) currentTime() *ast.SQLExpr {
 	if function == "current_timestamp" {
 		function = "now"
 	}
+	callee := ast.SQLName{Text: strings.ToLower(p.tok.Text), Span: p.tok.Span}
 	p.advance()
+	if function != "current_date" && p.tok.IsSign("(") && p.peek().Kind == lex.Int {
+		return p.roundedTime(start, function, callee)
+	}
 	if p.skipSign("(") {
 		p.expectSign(")")
 	}
 	return p.sqlNode(start, ast.SQLCall, function)
+}
+
+// roundedTime parses the precision in CURRENT_TIMESTAMP(3) or LOCALTIMESTAMP(3), and returns a cast to that.
+func (p *parser) roundedTime(start int, function string, callee ast.SQLName) *ast.SQLExpr {
+	now := p.sqlNode(start, ast.SQLCall, function)
+	now.Callee = callee
+	digits, _ := p.skipPrecision()
+	rounded := p.castTo(start, now, types.Datetime)
+	rounded.Spelling = ast.TypeSpelling{Length: digits, HasLength: true}
+	rounded.TypeNames = []string{"TIMESTAMP"}
+	if function == "now" {
+		rounded.TypeNames = []string{"TIMESTAMPTZ"}
+	}
+	return rounded
 }
 
 // sqlCase parses what follows CASE.

@@ -134,6 +134,9 @@ func (c *clause) postgresCast(e *ast.SQLExpr) *plan.Expr {
 		return c.Try(func() *plan.Expr { return c.PostgresCast(c.expression(operand), to, e.Spelling.Length, false) })
 	}
 
+	if isNowAsText(operand) && to.IsScalar() && to.Narrowed().Has(types.Datetime, types.Date, types.Time) {
+		return c.PostgresCast(c.PostgresFunction("now"), to, 0, false)
+	}
 	if operand.Kind == ast.SQLNumber && to.Scalar.Float() { // it may have too many digits for a numeric
 		return c.PostgresCast(c.String(operand.Text), to, 0, false)
 	}
@@ -159,6 +162,13 @@ func (c *clause) postgresCast(e *ast.SQLExpr) *plan.Expr {
 		return value
 	}
 	return c.withoutOrigin(value)
+}
+
+// isNowAsText reports whether e is 'now'::text. Unlike the bare literal, PostgreSQL converts that at each use, so
+// old databases have it in their defaults.
+func isNowAsText(e *ast.SQLExpr) bool {
+	return e.Kind == ast.SQLCast && e.Type.Scalar == types.String && e.Spelling == (ast.TypeSpelling{}) &&
+		e.Args[0].Kind == ast.SQLString && strings.EqualFold(e.Args[0].Text, "now")
 }
 
 // addsPlaces reports whether the result of an operation can have more decimal places than its operands.

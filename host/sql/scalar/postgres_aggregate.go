@@ -45,8 +45,8 @@ func init() {
 		"stddev":           {1, numbers, aggregation.pgVariance},
 		"stddev_pop":       {1, numbers, aggregation.pgVariance},
 		"stddev_samp":      {1, numbers, aggregation.pgVariance},
-		"percentile_cont":  {1, numbers, aggregation.pgPercentile},
-		"percentile_disc":  {1, numbers, aggregation.pgPercentile},
+		"percentile_cont":  {1, numbers + " int4[] numeric[] float8[]", aggregation.pgPercentiles},
+		"percentile_disc":  {1, numbers + " int4[] numeric[] float8[]", aggregation.pgPercentiles},
 		"mode":             {1, ordered + " bool uuid bytea", aggregation.pgMode},
 		"string_agg":       {2, "text", aggregation.pgStrings},
 		"array_agg":        {1, "", aggregation.pgElements},
@@ -251,12 +251,31 @@ func (a aggregation) pgFiniteOnly(x, result *plan.Expr) *plan.Expr {
 	return a.pgFailIf(a.Operator("not", finite), a.written.Function+" is not supported for NaN and infinity", result)
 }
 
-// pgPercentile is percentile_cont or percentile_disc for one constant fraction.
-func (a aggregation) pgPercentile() *plan.Expr {
+// maxPercentiles limits an array of fractions, because each is an aggregate of its own.
+const maxPercentiles = 32
+
+// pgPercentiles is percentile_cont or percentile_disc for a constant fraction, or an array of those.
+func (a aggregation) pgPercentiles() *plan.Expr {
 	if len(a.written.Order) != 1 || a.written.Distinct {
 		a.RejectInPostgres("this form of "+a.written.Function, "end it with WITHIN GROUP (ORDER BY value)")
 	}
-	fraction := a.literalArguments(a.written.Args[0], exampleConstant("quantile"))
+	fractions := a.literalArguments(a.written.Args[0], exampleConstant("quantile"))
+	if !fractions.Type.IsList() {
+		return a.pgPercentile(fractions)
+	}
+	count := a.Fold(a.SafeCall("count", fractions))
+	if !count.IsInteger() || count.Int < 1 || count.Int > maxPercentiles || IsRandom(a.written.Order[0].Value) {
+		a.RejectInPostgres("this array of fractions", "write 1 to 32 constants, and select a random value in a subquery")
+	}
+	var results []*plan.Expr
+	for i := range count.Int {
+		results = append(results, a.pgPercentile(a.Fold(a.index(fractions, plan.Integer(i+1)))))
+	}
+	return plan.OnlyIf(plan.IsNotNull(results[0]), a.PostgresOperator("list", results...))
+}
+
+// pgPercentile computes one fraction.
+func (a aggregation) pgPercentile(fraction *plan.Expr) *plan.Expr {
 	value, _ := strconv.ParseFloat(a.constantText(fraction), 64) // it is a number
 	if !(value >= 0 && value <= 1) {
 		a.Fail(a.valueCode(fault.ValueRange), "the fraction of a percentile is out of range", "write a number from 0 to 1")

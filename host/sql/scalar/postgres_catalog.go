@@ -19,9 +19,9 @@ import (
 // expandArray returns a row with each element x of an array and its position n.
 const expandArray = "_pg_expandarray"
 
-// onlyInCatalog lists the functions that only a query of the catalog has. Elsewhere, pg_typeof would call
-// a varchar text, and like_escape can be DuckDB's function.
-var onlyInCatalog = []string{expandArray, "like_escape", "pg_typeof", "txid_current"}
+// onlyInCatalog lists the functions that only a query of the catalog has. Elsewhere, like_escape can be
+// DuckDB's function.
+var onlyInCatalog = []string{expandArray, "like_escape", "txid_current"}
 
 // ReadsOnlyCatalog returns sqlapi.AdHoc.OnlyCatalog.
 func (b *Builder) ReadsOnlyCatalog() bool { return b.env.AdHoc != nil && b.env.AdHoc.OnlyCatalog }
@@ -35,6 +35,9 @@ func (b *Builder) catalogOverloads(name string) []*sqlapi.CatalogFunction {
 
 // IsCatalogFunction reports whether CatalogFunction takes a name.
 func (b *Builder) IsCatalogFunction(name string) bool {
+	if name == "pg_typeof" {
+		return b.Dialect.Postgres
+	}
 	return b.catalogOverloads(name) != nil || b.ReadsOnlyCatalog() && slices.Contains(onlyInCatalog, name)
 }
 
@@ -50,6 +53,9 @@ func (b *Builder) CatalogFunction(name string, args ...*plan.Expr) *plan.Expr {
 	switch {
 	case name == "pg_typeof" && len(args) == 1:
 		t := pgTypeOf(args[0].Type)
+		if !b.ReadsOnlyCatalog() && (t.element() == "text" || t == pgRecord) { // it could be a varchar or an enum
+			b.RejectInPostgres("pg_typeof of a text or a row", "read the type of a column in information_schema.columns")
+		}
 		if args[0].Type.Bounds == plan.Vector {
 			t = pgType(args[0].Type.Refinement())
 		}

@@ -47,6 +47,10 @@ func init() {
 		{"age(T, T) interval" + timestamps, computedOnce(pgAge)},
 		{"age(T) interval" + timestamps, pgAgeToday},
 		{"age(xid) int4", pgTransactionAge},
+		{"overlaps(T, T, T, T) bool" + timestamps + " time", computedOnce(pgOverlaps)},
+		{"overlaps(T, interval, T, T) bool" + timestamps + " time", computedOnce(pgOverlaps)},
+		{"overlaps(T, T, T, interval) bool" + timestamps + " time", computedOnce(pgOverlaps)},
+		{"overlaps(T, interval, T, interval) bool" + timestamps + " time", computedOnce(pgOverlaps)},
 		{"isfinite(T) bool" + timestamps + " date interval", pgIsFinite},
 		{"justify_hours(interval) interval", pgJustify("hours")},
 		{"justify_days(interval) interval", pgJustify("days")},
@@ -277,6 +281,30 @@ func pgAge(b *Builder, args []*plan.Expr) *plan.Expr {
 
 func pgAgeToday(b *Builder, args []*plan.Expr) *plan.Expr {
 	return b.PostgresFunction("age", b.pgCoerce(b.PostgresFunction("current_date"), pgTypeOf(args[0].Type)), args[0])
+}
+
+// pgOverlaps compares two periods, each of which is a start and an end or a length. A period includes the earlier
+// of its bounds, and the later only if both are equal. If one is null, the other counts as the start.
+func pgOverlaps(b *Builder, args []*plan.Expr) *plan.Expr {
+	var starts, ends [2]*plan.Expr
+	for i := range starts {
+		first, second := args[2*i], args[2*i+1]
+		if second.Is(types.Interval) {
+			second = b.PostgresFunction("+", first, second)
+		}
+		starts[i] = b.PostgresFunction("least", first, second)
+		hasBoth := plan.And(plan.IsNotNull(first), plan.IsNotNull(second))
+		ends[i] = plan.OnlyIf(hasBoth, b.PostgresFunction("greatest", first, second))
+	}
+	less := func(x, y *plan.Expr) *plan.Expr { return b.PostgresOperator("<", x, y) }
+
+	// The comparisons of ends add nothing, except that they make the result null for an unknown end.
+	startsWithin := func(later, earlier int) *plan.Expr {
+		return plan.Or(less(starts[later], ends[earlier]), less(ends[later], ends[earlier]))
+	}
+	bothEnd := b.Operator("not", plan.Or(less(ends[0], starts[0]), less(ends[1], starts[1])))
+	return plan.Case(less(starts[1], starts[0]), startsWithin(0, 1),
+		plan.Case(less(starts[0], starts[1]), startsWithin(1, 0), bothEnd))
 }
 
 func pgIsFinite(b *Builder, args []*plan.Expr) *plan.Expr { return b.isFinite(args[0]) }

@@ -49,3 +49,12 @@ SELECT id, generate_series(day, day + 1, '12 hours')::time FROM votes ORDER BY 1
 SET TIME ZONE 'Europe/Berlin'; SELECT generate_series(timestamptz '2026-03-28', '2026-03-31', '1 day')
 SELECT generate_series(timestamptz '2026-03-29', '2026-03-29 05:00', '2 hours'); SET TIME ZONE 'UTC'
 !SELECT generate_series(timestamp '2026-01-01', '2026-01-02', '0')
+
+-- OVERLAPS, arrays of percentiles, and pg_typeof
+CREATE TABLE stays (id int, arrives date, leaves timestamp, n numeric(5,1)); INSERT INTO stays VALUES (1, '2026-01-01', '2026-01-05', 1), (2, '2026-01-05', 'infinity', 2.5), (3, '2026-01-03', NULL, 7)
+SELECT (a.arrives, a.leaves) OVERLAPS (b.arrives, b.leaves), NOT (a.arrives, interval '2 days') OVERLAPS (b.leaves, b.arrives) AND true FROM stays a, stays b ORDER BY a.id, b.id
+SELECT (1, 2, 3) OVERLAPS (1, 2)
+CREATE VIEW quartiles AS SELECT percentile_cont(ARRAY[0.25, 0.5, 1]) WITHIN GROUP (ORDER BY n), percentile_disc('{0,0.5}'::float8[]) WITHIN GROUP (ORDER BY id) FROM stays; TABLE quartiles
+SELECT percentile_cont(ARRAY[0.5]) WITHIN GROUP (ORDER BY n) FROM stays WHERE id < 0
+SELECT pg_typeof(id)::text, pg_typeof(leaves)::text, pg_typeof(n / 2)::text, pg_typeof(ARRAY[id]) = 'int[]'::regtype FROM stays
+!SELECT pg_typeof(id::varchar) FROM stays
