@@ -149,10 +149,8 @@ RACE_TESTS = $$($(GO) list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath
 # These tests are about the size of their input. The race detector makes them ten times slower, and the other
 # tests of their packages cover the same goroutines. Only the soak runs them with it.
 LARGE_TESTS = \
-  ALargeRequestTakesFewEntriesAndIsRepeatable BacklogCommitEndsItsDelayEarly CommittedGuestsConform \
-  ConversionSurvivesCrashes FiniteJoins FiniteOperatorsSpill FiniteOperatorsWithEveryType FiniteWindowFunctions \
-  IdleStatesDoNotPinPacks InstallingADefinitionAllocatesAsOftenAmongManyTables LargeEntriesAreBoundInPortions \
-  LargeMergeSurvivesPowerLossAndCompaction LargeValuesAreCharged ListIsOrderedMaskedAndBounded \
+  ALargeRequestTakesFewEntriesAndIsRepeatable ConversionSurvivesCrashes IdleStatesDoNotPinPacks \
+  LargeEntriesAreBoundInPortions LargeMergeSurvivesPowerLossAndCompaction ListIsOrderedMaskedAndBounded \
   LongFlushIsOfferedInPortions ObsoleteFilesAreNotDamage OverflowPassesAStalledConsumer OversizedChanges \
   PayloadLongerThanAPortionGoesAlone PowerLossWhileCreating ScrubFindsDamageInEveryKindOfFile SpilledQueriesMatch \
   Statuses ViewDelaysALargeCommitLonger WaitingRowsAreBounded WorkDoesNotGrowWithTheDomain

@@ -21,19 +21,11 @@ type mqttProducer struct {
 	topic      string
 	qos        byte
 	properties *packets.Properties // of each message: its content type
-	replies    chan mqttReply      // from the reader to send
-}
-
-// mqttReply is the broker's answer to one message.
-type mqttReply struct {
-	packetID uint16
-	reason   byte
-	// received is set for the first answer of a QoS 2 handshake, which needs a PUBREL packet to continue.
-	received bool
+	replies    chan packets.Packet
 }
 
 func (p *mqttProducer) open(l *link, r sdk.SinkRequest) error {
-	p.topic, p.replies = r.Options["topic"], make(chan mqttReply, maxFlight)
+	p.topic, p.replies = r.Options["topic"], make(chan packets.Packet, maxFlight)
 	p.properties = &packets.Properties{ContentType: r.Format.MediaType()}
 	if qos, _ := strconv.Atoi(r.Options["qos"]); r.Mode != descriptor.NoAck {
 		p.qos = byte(max(qos, 1))
@@ -43,50 +35,18 @@ func (p *mqttProducer) open(l *link, r sdk.SinkRequest) error {
 	if configured := r.Client["client_id"]; configured != "" {
 		id = instanceID(configured, 0) + "-" + shortHash(r.ID)[:8]
 	}
-	err := p.connect(l, &packets.Connect{ClientID: id, CleanStart: true}, p.handle)
+	err := p.connect(l, &packets.Connect{ClientID: id, CleanStart: true}, func(reply packets.Packet) error {
+		select {
+		case p.replies <- reply:
+			return nil
+		default:
+			return errors.New("the broker sent more confirmations than there are messages")
+		}
+	})
 	if err == nil && p.server.MaximumQOS != nil && *p.server.MaximumQOS < p.qos {
 		return fmt.Errorf("the broker supports at most QOS %d", *p.server.MaximumQOS)
 	}
 	return err
-}
-
-// handle passes the answer to a message on to send. If the broker refuses the topic or the user, it ends the
-// link with that reason. Some brokers then close the connection, which must not become the reported cause.
-func (p *mqttProducer) handle(packet packets.Packet) error {
-	var reply mqttReply
-	switch r := packet.(type) {
-	case *packets.Puback:
-		reply = mqttReply{packetID: r.PacketID, reason: r.ReasonCode}
-	case *packets.Pubrec:
-		reply = mqttReply{packetID: r.PacketID, reason: r.ReasonCode, received: r.ReasonCode < mqttFailure}
-	case *packets.Pubcomp:
-		reply = mqttReply{packetID: r.PacketID, reason: r.ReasonCode}
-	}
-	badMessage := reply.reason == packets.DisconnectPacketTooLarge || reply.reason == packets.PubackPayloadFormatInvalid
-	if reply.reason >= mqttFailure && !badMessage {
-		refusal := packets.Puback{ReasonCode: reply.reason}
-		return fmt.Errorf("cannot publish to %q: reason code %#x. %s", p.topic, reply.reason, refusal.Reason())
-	}
-	select {
-	case p.replies <- reply:
-		return nil
-	default:
-		return errors.New("the broker sent more confirmations than there are messages")
-	}
-}
-
-// nextReply waits for a reply. Those that arrived before the link ended come first, so that the messages
-// that they confirm are not sent again.
-func (p *mqttProducer) nextReply() (mqttReply, error) {
-	select {
-	case reply := <-p.replies:
-		return reply, nil
-	case <-p.link.life.Done():
-		if len(p.replies) > 0 {
-			return <-p.replies, nil
-		}
-		return mqttReply{}, errClosed
-	}
 }
 
 // packetSize returns the size of the PUBLISH packet for a payload.
@@ -100,24 +60,26 @@ func (p *mqttProducer) packetSize(payload []byte) int {
 }
 
 // send keeps as many messages unconfirmed as the broker's Receive Maximum allows.
-func (p *mqttProducer) send(f *flight) error {
+func (p *mqttProducer) send(f *flight) (err error) {
 	quota, limit := limitOr(p.server.ReceiveMaximum, maxWindow), limitOr(p.server.MaximumPacketSize, 1<<28)
 	var out []packets.Packet
 	for next, unconfirmed := 0, 0; ; out = out[:0] {
 		// Wait for one reply, and take all others that have arrived.
 		for wait := unconfirmed > 0; wait || len(p.replies) > 0; wait = false {
-			reply, err := p.nextReply()
+			var release packets.Packet
+			select {
+			case reply := <-p.replies:
+				release, err = p.settle(f, reply)
+			case <-p.link.life.Done():
+				err = errClosed
+			}
 			if err != nil {
 				return err
+			} else if release != nil {
+				out = append(out, release)
+			} else {
+				unconfirmed--
 			}
-			if reply.received {
-				out = append(out, &packets.Pubrel{PacketID: reply.packetID})
-				continue
-			}
-			if err := reply.settle(f); err != nil {
-				return err
-			}
-			unconfirmed--
 		}
 		for ; next < f.len() && unconfirmed < quota; next++ {
 			if size := p.packetSize(f.payload(next)); size > limit {
@@ -142,18 +104,31 @@ func (p *mqttProducer) send(f *flight) error {
 	}
 }
 
-// settle records the outcome that a final reply reports.
-func (r mqttReply) settle(f *flight) error {
-	i := int(r.packetID) - 1
-	switch {
+// settle records the outcome that a reply reports, or returns the packet that continues a QoS 2 handshake.
+func (p *mqttProducer) settle(f *flight, reply packets.Packet) (release packets.Packet, err error) {
+	var result packets.Puback
+	switch r := reply.(type) {
+	case *packets.Puback:
+		result = *r
+	case *packets.Pubrec:
+		if r.ReasonCode < mqttFailure {
+			return &packets.Pubrel{PacketID: r.PacketID}, nil
+		}
+		result.PacketID, result.ReasonCode = r.PacketID, r.ReasonCode
+	case *packets.Pubcomp:
+		result.PacketID, result.ReasonCode = r.PacketID, r.ReasonCode
+	}
+	switch i := int(result.PacketID) - 1; {
 	case i < 0 || i >= f.len() || f.outcomes[i].known:
-		return errors.New("the broker sent an unexpected packet")
-	case r.reason == packets.DisconnectPacketTooLarge: // Mosquitto's message_size_limit
+		return nil, errors.New("the broker sent an unexpected packet")
+	case result.ReasonCode < mqttFailure:
+		f.confirm(i)
+	case result.ReasonCode == packets.DisconnectPacketTooLarge: // Mosquitto's message_size_limit
 		f.reject(i, fmt.Sprintf("the message is too large: the broker rejected its %d bytes", len(f.payload(i))))
-	case r.reason == packets.PubackPayloadFormatInvalid:
+	case result.ReasonCode == packets.PubackPayloadFormatInvalid:
 		f.reject(i, "the broker rejected the format of the payload")
 	default:
-		f.confirm(i)
+		return nil, fmt.Errorf("cannot publish to %q: reason code %#x. %s", p.topic, result.ReasonCode, result.Reason())
 	}
-	return nil
+	return nil, nil
 }

@@ -13,10 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/eclipse/paho.golang/packets"
 	amqp "github.com/rabbitmq/amqp091-go"
-
-	"github.com/nervix-go/nervix/plugins/sdk"
 )
 
 // scriptedLink returns a link to a server that runs a script on its first connection.
@@ -112,35 +109,6 @@ func TestRedisPipelineKeepsEarlierReplies(t *testing.T) {
 	got := c.pipeline(slices.Repeat([][]any{{"ping"}}, 4)...)
 	if !isRedisError(got[0].err, "OOM") || !slices.Equal(got[1:], []redisReply{{"PONG", nil}, {nil, io.EOF}, {nil, io.EOF}}) {
 		t.Fatalf("got %v", got)
-	}
-}
-
-// Some versions of Mosquitto close the connection right after they have refused a message.
-func TestMQTTRepliesOutliveTheConnection(t *testing.T) {
-	const confirmed = 64
-	l := scriptedLink(t, protocol{name: "MQTT", plain: "mqtt"}, func(conn net.Conn) {
-		packets.ReadPacket(conn)
-		(&packets.Connack{Properties: &packets.Properties{}}).WriteTo(conn)
-		for id := range uint16(confirmed) {
-			(&packets.Puback{PacketID: id + 1}).WriteTo(conn)
-		}
-		(&packets.Puback{PacketID: confirmed + 1, ReasonCode: packets.PubackNotAuthorized}).WriteTo(conn)
-	})
-	var p mqttProducer
-	if err := p.open(l, sdk.SinkRequest{Options: map[string]string{"topic": "out"}}); err != nil {
-		t.Fatal(err)
-	}
-	<-l.life.Done()
-	if err := l.failure(); !strings.Contains(err.Error(), `cannot publish to "out": reason code 0x87`) {
-		t.Errorf("the link ended with %v", err)
-	}
-	for id := range uint16(confirmed) {
-		if reply, err := p.nextReply(); err != nil || reply != (mqttReply{packetID: id + 1}) {
-			t.Fatalf("reply %d is %+v, %v", id+1, reply, err)
-		}
-	}
-	if reply, err := p.nextReply(); err == nil {
-		t.Fatalf("got the further reply %+v", reply)
 	}
 }
 

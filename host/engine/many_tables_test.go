@@ -23,12 +23,6 @@ import (
 )
 
 func TestInstallingADefinitionAllocatesAsOftenAmongManyTables(t *testing.T) {
-	if testing.Short() {
-		t.Skip("creates 300 tables")
-	}
-	// As in testing.AllocsPerRun. With several threads, the count depends on which goroutines overlap.
-	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
-
 	const few, many, repeats = 10, 300, 21
 	statements := []string{
 		"CREATE TABLE added (k BIGINT PRIMARY KEY, v BIGINT)",

@@ -4,6 +4,7 @@ package ast
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,19 +13,36 @@ import (
 )
 
 // Identity is `GENERATED (ALWAYS | BY DEFAULT) AS IDENTITY [(options)]`, or a type such as `SERIAL [(options)]`.
-// The options are SEQUENCE NAME, START WITH and INCREMENT BY. Increment is positive.
+// The options are SEQUENCE NAME, AS, START WITH, INCREMENT BY, MAXVALUE and OWNED BY NONE. Increment is positive.
 type Identity struct {
 	Always, Serial   bool
 	Start, Increment int64
 	// Name is that of the sequence, without a schema. It is empty for the name that the column implies.
 	Name string `shape:"-"`
+	// Bits is the size of the sequence's integer type, or 0 if it has the type of the column.
+	Bits int `shape:"omitzero"`
+	// Max is the MAXVALUE, or 0 if only the type limits the values.
+	Max int64 `shape:"omitzero"`
+	// Unowned is OWNED BY NONE: the sequence outlives the column, and its use as the default.
+	Unowned bool `shape:"omitzero"`
+}
+
+// Greatest returns the maximum of the sequence, given the size of the column's type. It may not fit the column.
+func (i *Identity) Greatest(columnBits int) int64 {
+	return min(int64(math.MaxInt64)>>(64-cmp.Or(i.Bits, columnBits)), cmp.Or(i.Max, math.MaxInt64))
+}
+
+// TypeName returns the SQL of the sequence's type, or "" if it has the type of the column.
+func (i *Identity) TypeName() string {
+	return map[int]string{16: "smallint", 32: "integer", 64: "bigint"}[i.Bits]
 }
 
 // SequenceSuffix ends the name of the table that stores a sequence of CREATE SEQUENCE.
 //
 // The write log keeps counters only for identity columns. So a sequence s that no column uses is an empty table
 // s__sequence, whose only column has the sequence name s. It is stored, backed up and restored like any table.
-// A column whose default becomes nextval('s') takes the counter over, and that table is dropped.
+// A column whose default becomes nextval('s') takes the counter over, and that table is dropped. Unless
+// the column owns the sequence, the counter moves back to such a table when the column or its default is dropped.
 const SequenceSuffix = "__sequence"
 
 // IsSequence reports whether the table only stores a sequence; see SequenceSuffix.

@@ -21,6 +21,8 @@ const (
 	LabelColumnComment = "comment on "
 	// LabelPartName precedes the ending of a derived name, such as pkey or id_seq. Its value replaces that name.
 	LabelPartName = "name of "
+	// LabelSequenceOwner has the `table.column` of OWNED BY, on the table of a sequence that no column uses yet.
+	LabelSequenceOwner = "owned by"
 )
 
 // SetLabels is the operation that applies Labels.With. Its value is Labels.

@@ -75,8 +75,9 @@ type Comment struct {
 // Maintenance is VACUUM or ANALYZE, which have no effect.
 type Maintenance struct{}
 
-// IgnoredGrant is a GRANT on a sequence, function or type, as a dump has it. Those have no privileges.
-type IgnoredGrant struct {
+// Ignored is a statement of a dump that has no effect here: a GRANT on a sequence, function or type, or an
+// unsupported index that enforces nothing.
+type Ignored struct {
 	// Notice is the warning for the client.
 	Notice string
 }
@@ -90,7 +91,7 @@ func (*RenameSequence) tableCommand()  {}
 func (*DropSequence) tableCommand()    {}
 func (*Comment) tableCommand()         {}
 func (*Maintenance) tableCommand()     {}
-func (*IgnoredGrant) tableCommand()    {}
+func (*Ignored) tableCommand()         {}
 
 // A TableChange is one operation of a ChangeTable.
 type TableChange struct {
@@ -129,4 +130,7 @@ const (
 	ValidateConstraint
 	// SetSequenceName has no syntax of its own; see RenameSequence.
 	SetSequenceName
+	// AttachSequence and DetachSequence clear and set Identity.Unowned. They have no syntax; see OwnSequence.
+	AttachSequence
+	DetachSequence
 )

@@ -4,7 +4,6 @@ package parse
 
 import (
 	"math"
-	"slices"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
@@ -31,6 +30,14 @@ func (p *parser) checkIdentityType(at fault.Span, t types.Type) {
 	}
 }
 
+// sequenceType parses what follows the option AS.
+func (p *parser) sequenceType() types.Type {
+	at := p.tok.Span
+	t := p.sqlType()
+	p.checkIdentityType(at, t)
+	return t
+}
+
 // identityOptions parses the optional parentheses after IDENTITY or SERIAL.
 func (p *parser) identityOptions(identity *ast.Identity) {
 	for open := p.skipSign("("); open && !p.acceptSign(")"); {
@@ -38,17 +45,19 @@ func (p *parser) identityOptions(identity *ast.Identity) {
 			for more := true; more; more = p.skipSign(".") { // the schema is that of the table
 				identity.Name = p.anySQLName(classNewName).Text
 			}
+		} else if p.skipWord("AS") {
+			identity.Bits = p.sequenceType().Scalar.Bits()
+		} else if p.skipWords("OWNED", "BY") {
+			p.expect("NONE")
+			identity.Unowned = true
 		} else {
 			p.sequenceOption(identity)
 		}
 	}
 }
 
-// sequenceOption parses one option. It accepts only those bounds that every sequence has.
+// sequenceOption parses one option.
 func (p *parser) sequenceOption(identity *ast.Identity) {
-	isGreatest := func(t lex.Token) bool {
-		return t.Kind == lex.Int && slices.Contains([]uint64{math.MaxInt16, math.MaxInt32, math.MaxInt64}, t.Value)
-	}
 	switch {
 	case p.accept("START"):
 		p.skipWord("WITH")
@@ -60,11 +69,11 @@ func (p *parser) sequenceOption(identity *ast.Identity) {
 		p.sequenceNumber()
 	case p.skipWord("MINVALUE"): // without CYCLE, it only supplies the start
 		identity.Start = max(identity.Start, p.sequenceNumber())
-	case isGreatest(p.peek()) && p.skipWord("MAXVALUE"): // the type of the column sets the limit
-		p.advance()
+	case p.skipWord("MAXVALUE"):
+		identity.Max = p.sequenceNumber()
 	case p.skipWords("NO", "MINVALUE"), p.skipWords("NO", "MAXVALUE"), p.skipWords("NO", "CYCLE"):
 	default:
-		p.unsupported("this option of a sequence", "use only START WITH and INCREMENT BY")
+		p.unsupported("this option of a sequence", "use only START WITH, INCREMENT BY and MAXVALUE")
 	}
 }
 
@@ -83,9 +92,9 @@ func (p *parser) createSequence() ast.TableCommand {
 	for !p.atEnd() {
 		switch {
 		case p.skipWord("AS"):
-			at := p.tok.Span
-			p.checkIdentityType(at, p.sqlType())
-			s.Column.TypeText = p.src[at.Offset:p.end]
+			start := p.tok.Span.Offset
+			p.sequenceType()
+			s.Column.TypeText = p.src[start:p.end]
 		case p.skipWords("OWNED", "BY"):
 			s.Owner = p.sequenceOwner(s.Name)
 		default:

@@ -36,6 +36,8 @@ func (p *parser) tableCommand() ast.TableCommand {
 		return p.createTableAs(start)
 	case p.skipWords("CREATE", "UNIQUE"):
 		return p.createUniqueIndex(start)
+	case p.skipWords("CREATE", "INDEX"):
+		return p.ignoredIndex(start)
 	case p.skipWords("ALTER", "TABLE"):
 		return p.changeTable()
 	case p.skipWords("ALTER", "SEQUENCE"):
@@ -55,7 +57,7 @@ func (p *parser) tableCommand() ast.TableCommand {
 	return nil
 }
 
-// ignoredGrants has ast.IgnoredGrant.Notice for each kind of object.
+// ignoredGrants has ast.Ignored.Notice for each kind of object.
 var ignoredGrants = map[string]string{
 	"SEQUENCE": "the GRANT has no effect: INSERT on a table includes its sequences, and nextval needs the privilege WRITE",
 	"FUNCTION": "the GRANT has no effect: every role can call functions",
@@ -83,7 +85,7 @@ func (p *parser) ignoredGrant() ast.TableCommand {
 	}
 	p.expect("TO")
 	p.nameList(p.grantee)
-	return &ast.IgnoredGrant{Notice: notice}
+	return &ast.Ignored{Notice: notice}
 }
 
 func (p *parser) comment() ast.TableCommand {
@@ -140,6 +142,17 @@ func (p *parser) createTableAs(start int) ast.TableCommand {
 	}
 	s.Interactive = p.interactive(start)
 	return s
+}
+
+// ignoredIndex parses what follows CREATE INDEX, or returns nil unless that has an unsupported clause.
+// No result depends on an index that is not unique.
+func (p *parser) ignoredIndex(start int) ast.TableCommand {
+	defect := p.attempt(func() { p.createIndex(start, ast.Create{}) })
+	if defect == nil || defect.Code != fault.SQLUnsupported {
+		return nil
+	}
+	p.recover()
+	return &ast.Ignored{Notice: "no index was created, because " + defect.Message}
 }
 
 func (p *parser) createUniqueIndex(start int) ast.TableCommand {

@@ -91,9 +91,18 @@ func tableColumn(c ast.TableColumn) string {
 }
 
 func identityOptions(identity *ast.Identity) string {
-	var name string
-	if identity.Name != "" {
-		name = "SEQUENCE NAME " + SQLName(identity.Name) + " "
+	options := fmt.Sprintf("START WITH %d INCREMENT BY %d", identity.Start, identity.Increment)
+	if identity.Bits != 0 {
+		options = "AS " + identity.TypeName() + " " + options
 	}
-	return fmt.Sprintf(" (%sSTART WITH %d INCREMENT BY %d)", name, identity.Start, identity.Increment)
+	if identity.Name != "" {
+		options = "SEQUENCE NAME " + SQLName(identity.Name) + " " + options
+	}
+	if identity.Max != 0 {
+		options += fmt.Sprint(" MAXVALUE ", identity.Max)
+	}
+	if identity.Unowned {
+		options += " OWNED BY NONE"
+	}
+	return " (" + options + ")"
 }

@@ -218,7 +218,7 @@ func (r *Rewrite) changeColumn(i int, c ast.TableChange) error {
 		return err
 	}
 	switch c.Action {
-	case ast.AddIdentity, ast.DropIdentity, ast.SetSequenceName:
+	case ast.AddIdentity, ast.DropIdentity, ast.SetSequenceName, ast.AttachSequence, ast.DetachSequence:
 		return r.changeIdentity(i, c)
 	case ast.DropColumn:
 		return r.dropColumn(i, c.Name.Span)

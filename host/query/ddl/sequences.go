@@ -3,8 +3,10 @@
 package ddl
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/nervix-go/nervix/host/control/planner"
 	"github.com/nervix-go/nervix/host/kernel/fault"
@@ -26,13 +28,66 @@ func (n Names) IsTaken(name ident.Name) bool {
 	return n.exists(name) || n.FindSequence(ast.PublicSchema+"."+string(name)).Table != nil
 }
 
-// SequenceTable returns the CREATE TABLE for a sequence with a full name; see ast.SequenceSuffix.
-func SequenceTable(name ident.Name, column ast.TableColumn) string {
+// SequenceTable returns the table for a sequence with a full name; see ast.SequenceSuffix.
+func SequenceTable(name ident.Name, column ast.TableColumn) *ast.CreateTable {
 	column.Name.Text = "value"
 	table := &ast.CreateTable{Writable: true, Columns: []ast.TableColumn{column}, Key: []ast.SQLName{column.Name}}
 	table.Name.Name, table.Checks = name+ast.SequenceSuffix, []ast.Check{{Text: "false"}}
 	table.Text.Value = print.TableElements(table)
-	return print.Statement(table)
+	return table
+}
+
+// OwnerLabel returns the value of ast.LabelSequenceOwner for a column. It is empty if Table is nil.
+func OwnerLabel(column TablePart) string {
+	if column.Table == nil {
+		return ""
+	}
+	return string(column.Table.DefName()) + "." + column.Table.Columns[column.Index].Name.Text
+}
+
+// StoredSequence returns the column of a committed table that has the counter for an identity column of the draft.
+// Its Table is nil if the sequence has not been used.
+func (d *Draft) StoredSequence(part TablePart) TablePart {
+	stored := ast.AsWritableTable(d.Stored(part.Table))
+	if stored == nil {
+		return TablePart{}
+	}
+	column := slices.Index(stored.History().Numbers(), part.Table.ColumnNumber(part.Index)) // earlier ones may be dropped
+	if column < 0 || stored.Columns[column].Identity == nil {
+		return TablePart{}
+	}
+	return TablePart{stored, column}
+}
+
+// A Release moves a sequence from a column that does not own it to a table of its own. It undoes an Adoption.
+type Release struct {
+	Table *ast.CreateTable
+	// Stored is the result of StoredSequence.
+	Stored TablePart
+}
+
+// Releases returns those that a change of a table needs. r is nil if the table is dropped.
+func (d *Draft) Releases(table *ast.CreateTable, r *Rewrite) (releases []Release) {
+	namespace, _ := d.Catalog.SplitName(table.DefName())
+	for i, column := range table.Columns {
+		if column.Identity == nil || !column.Identity.Unowned || r != nil && r.keepsSequence(i) {
+			continue
+		}
+		identity := *column.Identity
+		identity.Name = table.SequenceName(i)
+		typeName := cmp.Or(identity.TypeName(), column.TypeText)
+		identity.Always, identity.Serial, identity.Unowned, identity.Bits = true, false, false, 0
+		name := ast.InNamespace(namespace, strings.ToLower(identity.Name))
+		free := SequenceTable(name, ast.TableColumn{TypeText: typeName, Identity: &identity})
+		releases = append(releases, Release{free, d.StoredSequence(TablePart{table, i})})
+	}
+	return releases
+}
+
+// keepsSequence reports whether the column at a position in the table of the draft continues with its sequence.
+func (r *Rewrite) keepsSequence(previous int) bool {
+	i := slices.IndexFunc(r.origins, func(o origin) bool { return o.previous == previous })
+	return i >= 0 && r.table.Columns[i].Identity != nil && !r.origins[i].restarts
 }
 
 // WithoutNextval removes the defaults nextval('s') from the text of a table, and returns the changes that set them.
@@ -107,15 +162,23 @@ func (d *Draft) ApplyChange(r *Rewrite, names Names, c ast.TableChange) error {
 	}
 	r.Preconditions = append(r.Preconditions, d.expect(part.Table, planner.SameDefinition)...)
 	r.adoptions = append(r.adoptions, Adoption{ast.AsWritableTable(d.Stored(part.Table)), part.Table.DefName(), identity.Name})
-	return r.setIdentity(r.table.ColumnIndex(column.Text), identity, value.Span)
+
+	i, free := r.table.ColumnIndex(column.Text), part.Table.Columns[0]
+	identity.Unowned = part.Table.Labels[ast.LabelSequenceOwner] != OwnerLabel(TablePart{r.table, i})
+	if bits := free.Type.Scalar.Bits(); bits != r.table.Columns[i].Type.Scalar.Bits() {
+		identity.Bits = bits
+	}
+	return r.setIdentity(i, identity, value.Span)
 }
 
-// changeIdentity applies AddIdentity, DropIdentity or SetSequenceName to column i.
+// changeIdentity applies an action that concerns the sequence of column i.
 func (r *Rewrite) changeIdentity(i int, c ast.TableChange) error {
 	column := &r.table.Columns[i]
 	switch {
 	case c.Action == ast.SetSequenceName:
 		column.Identity.Name = c.Text
+	case c.Action == ast.AttachSequence, c.Action == ast.DetachSequence:
+		column.Identity.Unowned = c.Action == ast.DetachSequence
 	case c.Action == ast.DropIdentity:
 		if column.Identity != nil && !column.Identity.Serial {
 			column.Identity = nil

@@ -5,8 +5,8 @@ package pgcatalog
 import (
 	"cmp"
 	"fmt"
-	"math"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -101,15 +101,62 @@ func (c *catalog) identityColumns(yield func(attribute) bool) {
 	}
 }
 
-func sequenceRows(c *catalog, emit func(columns)) {
+// sequences returns the column that declares each sequence.
+func (c *catalog) sequences() []attribute {
 	sequences := slices.Collect(c.identityColumns)
 	for _, o := range c.classes(sequenceRelkind) {
 		sequences = append(sequences, o.attributes...) // only one of CREATE SEQUENCE has any
 	}
-	for _, a := range sequences {
+	return sequences
+}
+
+// greatestValue returns the maximum of the column's sequence.
+func (a attribute) greatestValue() int64 { return a.identity.Greatest(8 * int(a.typ.length)) }
+
+// sequenceType returns the type of the column's sequence.
+func (a attribute) sequenceType() *pgType {
+	if a.identity.Bits == 0 {
+		return a.typ
+	}
+	return typesByName["int"+strconv.Itoa(a.identity.Bits/8)]
+}
+
+func sequenceRows(c *catalog, emit func(columns)) {
+	for _, a := range c.sequences() {
 		emit(columns{
-			"seqrelid": a.sequence.oid, "seqtypid": a.typ.oid, "seqstart": a.identity.Start, "seqincrement": a.identity.Increment,
-			"seqmin": 1, "seqmax": int64(math.MaxInt64) >> (64 - 8*a.typ.length), "seqcache": 1,
+			"seqrelid": a.sequence.oid, "seqtypid": a.sequenceType().oid, "seqstart": a.identity.Start,
+			"seqincrement": a.identity.Increment, "seqmin": 1, "seqmax": a.greatestValue(), "seqcache": 1,
+		})
+	}
+}
+
+func sequenceStateRows(c *catalog, emit func(columns)) {
+	for _, a := range c.sequences() {
+		lastValue := func() value {
+			last, known, err := c.x.session.LastValue(c.x.ctx, a.sequence.schema+"."+a.sequence.name)
+			abortOn(err)
+			return valueIf(known, last)
+		}
+		emit(columns{
+			"schemaname": a.sequence.schema, "sequencename": a.sequence.name, "sequenceowner": c.x.session.User,
+			"data_type": a.sequenceType().oid, "start_value": a.identity.Start, "min_value": 1, "max_value": a.greatestValue(),
+			"increment_by": a.identity.Increment, "cache_size": 1, "last_value": lastValue,
+		})
+	}
+}
+
+// standardSequenceRows leaves out the sequences of identity columns, as PostgreSQL does.
+func standardSequenceRows(c *catalog, emit func(columns)) {
+	for _, a := range c.sequences() {
+		if a.sequence.parent != nil && !a.identity.Serial {
+			continue
+		}
+		t := a.sequenceType()
+		emit(columns{
+			"sequence_catalog": c.x.session.Database, "sequence_schema": a.sequence.schema, "sequence_name": a.sequence.name,
+			"data_type": t.sqlName, "numeric_precision": 8 * t.length, "numeric_precision_radix": 2, "numeric_scale": 0,
+			"start_value": strconv.FormatInt(a.identity.Start, 10), "increment": strconv.FormatInt(a.identity.Increment, 10),
+			"minimum_value": "1", "maximum_value": strconv.FormatInt(a.greatestValue(), 10), "cycle_option": "NO",
 		})
 	}
 }
@@ -118,7 +165,7 @@ func sequenceRows(c *catalog, emit func(columns)) {
 func serialSequence(c *call) value {
 	table := c.mustFindObject(c.text(0), classObject)
 	for a := range c.catalog().identityColumns {
-		if a.sequence.parent.oid == table && a.name == c.text(1) {
+		if a.sequence.parent.oid == table && a.name == c.text(1) && !a.identity.Unowned {
 			return a.sequence.qualifiedName()
 		}
 	}

@@ -70,6 +70,7 @@ func sessionWith(tables int) Session {
 		List: func(context.Context, describe.Listing) ([]describe.Summary, error) {
 			return []describe.Summary{{Name: "v"}}, nil
 		},
+		LastValue: func(context.Context, string) (int64, bool, error) { return 7, true, nil },
 		RestorePoints: func(context.Context, bool) ([]RestorePoint, error) {
 			return []RestorePoint{{Listed: restorepoint.Listed{RestorePoint: &registry.RestorePoint{Name: "p"}}}}, nil
 		},
@@ -215,6 +216,8 @@ func TestEveryRelationCanBeRead(t *testing.T) {
 	definitions, _ := session.Definitions(t.Context())
 	column := &definitions.Relations[1].Columns[0]
 	column.Identity, column.Sequence = &ast.Identity{Start: 1, Increment: 1}, "t0_c0_seq"
+	serial := &definitions.Relations[1].Columns[1]
+	serial.Identity, serial.Sequence = &ast.Identity{Serial: true, Start: 1, Increment: 1}, "t0_c1_seq"
 	definitions.Relations[1].Labels = ast.Labels{ast.LabelComment: "the first table"}
 	rules := ident.LoginRules{Defaults: []ident.Default{{Name: "lock_timeout", Value: "1s"}}}
 	definitions.Roles = append(definitions.Roles, Role{Name: "bob", MemberOf: []ident.Name{"ann"}, LoginRules: rules})

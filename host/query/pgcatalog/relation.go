@@ -120,7 +120,8 @@ func IsAbsent(name string) bool {
 	return qualified && (schema == catalogSchema || schema == informationSchema) && findRelation(name) == nil
 }
 
-// columns has the values of a row that differ from their defaults. An int stands for an int64.
+// columns has the values of a row that differ from their defaults. An int stands for an int64. A
+// func() value is called only if the query reads its column.
 type columns map[string]value
 
 // Read returns some fields of all rows of a relation that Describe knows, or nil if it is empty. The caller
@@ -146,7 +147,9 @@ func (x *Reader) Read(ctx context.Context, name ident.Name, fields []ident.Name)
 	generate(c, func(values columns) {
 		for i, name := range fields {
 			v, isSet := values[string(name)]
-			if n, isInt := v.(int); isInt {
+			if compute, isLazy := v.(func() value); isLazy {
+				v = compute()
+			} else if n, isInt := v.(int); isInt {
 				v = int64(n)
 			} else if name == sqlapi.RowNumberField {
 				v = count
@@ -186,6 +189,7 @@ var rowGenerators = map[string]func(c *catalog, emit func(columns)){
 	"pg_namespace":       schemaRows,
 	"pg_description":     descriptionRows,
 	"pg_sequence":        sequenceRows,
+	"pg_sequences":       sequenceStateRows,
 	"pg_opclass":         operatorClassRows,
 	"pg_proc":            functionRows,
 	"pg_rewrite":         ruleRows,
@@ -206,6 +210,7 @@ var rowGenerators = map[string]func(c *catalog, emit func(columns)){
 	"table_privileges":        standardGrantRows,
 	"routines":                standardRoutineRows,
 	"schemata":                standardSchemaRows,
+	"sequences":               standardSequenceRows,
 	"table_constraints":       standardConstraintRows,
 	"tables":                  standardTableRows,
 	"views":                   standardViewRows,

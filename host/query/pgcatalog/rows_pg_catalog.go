@@ -160,7 +160,7 @@ func ruleRows(c *catalog, emit func(columns)) {
 }
 
 // dependencyRows links the rule of each view to the view itself, and to the relations that it reads.
-// It links each sequence to its column, and the default of a SERIAL to its sequence.
+// It links each sequence to its owner, and the default of a SERIAL to its sequence.
 func dependencyRows(c *catalog, emit func(columns)) {
 	rules, classes := c.oidOf(classObject, catalogSchema, "pg_rewrite"), c.oidOf(classObject, catalogSchema, "pg_class")
 	for a := range c.identityColumns {
@@ -175,7 +175,9 @@ func dependencyRows(c *catalog, emit func(columns)) {
 				"refclassid": classes, "refobjid": a.sequence.oid, "deptype": "n",
 			})
 		}
-		emit(r)
+		if !a.identity.Unowned {
+			emit(r)
+		}
 	}
 	for _, rule := range c.byKind[ruleObject] {
 		link := func(full, kind string) {

@@ -36,6 +36,9 @@ type Session struct {
 	List func(context.Context, describe.Listing) ([]describe.Summary, error)
 	// RestorePoints returns those of the database, or else those of all dropped databases.
 	RestorePoints func(ctx context.Context, dropped bool) ([]RestorePoint, error)
+	// LastValue returns the last value of a sequence, whose name has its schema. known is false if it has had
+	// none, or the user may not read it.
+	LastValue func(ctx context.Context, sequence string) (last int64, known bool, err error)
 	// MemoryLimit bounds the bytes of the definitions, and of each relation. Zero means 256 MiB.
 	MemoryLimit int64
 }

@@ -24,6 +24,7 @@ func (s *session) catalogSession() pgcatalog.Session {
 		ProcessID: s.options.ProcessID, Settings: catalogSettings{s}, Locks: s.catalogLocks(),
 		SearchPath: s.searchPath, MemoryLimit: s.config.Executor.MemoryLimit, PostgresDialect: s.isPostgres(),
 		Definitions: s.visibleDefinitions, Activity: s.visibleActivity, List: s.listObjects, RestorePoints: s.listRestorePoints,
+		LastValue: s.lastSequenceValue,
 	}
 }
 

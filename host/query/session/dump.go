@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
@@ -105,20 +104,33 @@ func (s *session) sequenceState(ctx context.Context, name ast.SQLName) (last int
 	if part.Table == nil {
 		return 0, false, ddl.UnknownRelation(name.Text, name.Span)
 	}
-	stored := ast.AsWritableTable(draft.Stored(part.Table))
-	column := -1
-	if stored != nil { // the transaction may have dropped an earlier column
-		column = slices.Index(stored.History().Numbers(), part.Table.ColumnNumber(part.Index))
-	}
-	if column < 0 || stored.Columns[column].Identity == nil {
+	stored := draft.StoredSequence(part)
+	if stored.Table == nil {
 		return 0, false, query.NewError(fault.TransactionActive, "a new sequence cannot be read yet", "commit its table first")
 	}
-	sequence := s.sequenceOf(at, stored, column)
+	sequence := s.sequenceOf(at, stored.Table, stored.Index)
 	next, err := s.txn.writes.Draw(ctx, sequence, 0)
-	if previous := next - sequence.Identity().Increment; previous >= max(1, sequence.Identity().Start) {
+
+	// The draws that have failed at the maximum have advanced the counter too.
+	increment := sequence.Identity().Increment
+	previous := next - increment
+	if previous > sequence.Greatest() {
+		excess := previous - sequence.Greatest()
+		previous -= ((excess-1)/increment + 1) * increment
+	}
+	if previous >= max(1, sequence.Identity().Start) {
 		return previous, true, err
 	}
 	return next, false, err
+}
+
+// lastSequenceValue implements pgcatalog.Session.LastValue.
+func (s *session) lastSequenceValue(ctx context.Context, sequence string) (last int64, known bool, err error) {
+	last, known, err = s.sequenceState(ctx, ast.SQLName{Text: sequence})
+	if err != nil && (codeOf(err) == fault.UserDenied || codeOf(err) == fault.TransactionActive) {
+		return 0, false, nil
+	}
+	return last, known, err
 }
 
 // omitDumpedStream makes pg_dump's query of a table that stores no rows return none, and reports whether it has.

@@ -198,7 +198,7 @@ func (s *session) executeTranslated(
 			return s.createWithSequences(ctx, names, table, plain, temporary, changes)
 		}
 	}
-	if change := caseVariantChange(names, stmt, text); change != nil {
+	if change := collidingChange(names, stmt, text); change != nil {
 		return control.Outcome{}, s.changeTable(ctx, change, last)
 	}
 
@@ -208,15 +208,15 @@ func (s *session) executeTranslated(
 		return control.Outcome{}, err
 	}
 	qualified = ddl.WithFixedInstants(qualified, s.settings.zone)
-	if alter, ok := stmt.(*ast.Alter); ok {
-		if err := s.checkAddedColumns(draft, alter); err != nil {
-			return control.Outcome{}, err
-		}
-	}
 	if s.continuesAfter(last) {
 		qualified = withoutIfNotExists(draft.Catalog, qualified)
 	}
 	s.ownsObjects = s.ownsObjects || strings.Contains(qualified, names.Temporary)
+	if drop, ok := stmt.(*ast.Drop); ok && drop.Kind == ident.KindTable {
+		if err := s.releaseSequencesOfDropped(ctx, draft, drop); err != nil {
+			return control.Outcome{}, err
+		}
+	}
 	out, err := s.executeControl(ctx, stmt, qualified, last)
 	if err != nil && qualified != text {
 		err = unlocated(err)

@@ -11,6 +11,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
+	"github.com/nervix-go/nervix/host/nspl/print"
 	"github.com/nervix-go/nervix/host/operator/writelog"
 	"github.com/nervix-go/nervix/host/query"
 	"github.com/nervix-go/nervix/host/query/ddl"
@@ -34,13 +35,16 @@ func (s *session) createSequence(ctx context.Context, c *ast.CreateSequence, las
 	case names.IsTaken(name):
 		return errNameTaken(name)
 	}
+	table := ddl.SequenceTable(name, c.Column)
 	if c.Owner != nil {
-		if _, err := findOwner(names, c.Owner); err != nil {
+		owner, err := findOwner(names, c.Owner)
+		if err != nil {
 			return err
 		}
+		table.Labels = table.Labels.With(ast.Labels{ast.LabelSequenceOwner: ddl.OwnerLabel(owner)})
 	}
 	s.ownsObjects = s.ownsObjects || ast.BelongsToSession(string(name))
-	return s.executeGenerated(ctx, ddl.SequenceTable(name, c.Column), last)
+	return s.executeGenerated(ctx, print.Statement(table), last)
 }
 
 func errNameTaken(name ident.Name) error {
@@ -74,9 +78,10 @@ func findOwner(names ddl.Names, c *ast.OwnSequence) (ddl.TablePart, error) {
 	return ddl.TablePart{Table: table, Index: table.ColumnIndex(c.Column.Text)}, nil
 }
 
-// ownSequence only checks OWNED BY, because a sequence belongs to the column whose default it is.
-func (s *session) ownSequence(ctx context.Context, c *ast.OwnSequence) error {
-	draft, err := s.currentDraft(ctx, ident.RightWrite)
+// ownSequence executes OWNED BY. Only the column whose default a sequence is can own it, so an earlier
+// statement is recorded until then.
+func (s *session) ownSequence(ctx context.Context, c *ast.OwnSequence, last bool) error {
+	draft, err := s.completeDraft(ctx)
 	if err != nil {
 		return err
 	}
@@ -85,13 +90,27 @@ func (s *session) ownSequence(ctx context.Context, c *ast.OwnSequence) error {
 	switch part := names.FindSequence(string(c.Name.Name)); {
 	case part.Table == nil:
 		return ddl.UnknownSequence(string(c.Name.Name))
-	case err == nil && !part.Table.IsSequence() && part != owner:
-		return query.NewError(fault.SQLUnsupported, "the sequence belongs to the column whose default it is",
-			"create another sequence, and continue it with setval")
-	case err == nil && part.Table.IsSequence() && owner.Table != nil:
-		s.notice("", "the sequence belongs to the column once it is its default")
+	case err != nil:
+		return err
+	case part.Table.IsSequence():
+		ops := []ast.AlterOp{{Verb: ast.SetLabels, Value: ast.Labels{ast.LabelSequenceOwner: ddl.OwnerLabel(owner)}}}
+		alter := &ast.Alter{Kind: ident.KindTable, Name: ast.Ident{Name: part.Table.DefName()}, Ops: ops}
+		return s.executeGenerated(ctx, print.Statement(alter), last)
+	case owner == part:
+		return s.attachSequence(ctx, part)
+	case owner.Table == nil && part.Table.Columns[part.Index].Identity.Serial:
+		return s.changeSequenceColumn(ctx, part, ast.TableChange{Action: ast.DetachSequence})
 	}
-	return err
+	return query.NewError(fault.SQLUnsupported, "the sequence belongs to the column whose default it is",
+		"create another sequence, and continue it with setval")
+}
+
+// attachSequence makes a column the owner of its sequence.
+func (s *session) attachSequence(ctx context.Context, part ddl.TablePart) error {
+	if !part.Table.Columns[part.Index].Identity.Unowned {
+		return nil
+	}
+	return s.changeSequenceColumn(ctx, part, ast.TableChange{Action: ast.AttachSequence})
 }
 
 func (s *session) renameSequence(ctx context.Context, c *ast.RenameSequence) error {
@@ -139,7 +158,10 @@ func (s *session) dropSequences(ctx context.Context, c *ast.DropSequence) error 
 		case part.Table.IsSequence():
 			err = s.executeGenerated(ctx, "DROP TABLE "+ddl.Quote(part.Table.DefName()), false)
 		case c.Cascade && part.Table.Columns[part.Index].Identity.Serial:
-			err = s.changeSequenceColumn(ctx, part, ast.TableChange{Action: ast.SetColumnDefault})
+			err = s.attachSequence(ctx, part) // so that it is dropped with the default
+			if err == nil {
+				err = s.changeSequenceColumn(ctx, part, ast.TableChange{Action: ast.SetColumnDefault})
+			}
 		default:
 			err = query.NewError(fault.ObjectReferenced, "a column of TABLE "+string(part.Table.DefName())+" uses the sequence",
 				"use DROP DEFAULT or DROP IDENTITY on that column")
@@ -195,4 +217,57 @@ func (s *session) adoptSequences(ctx context.Context, r *ddl.Rewrite, staged ide
 		s.txn.writes.CopySequence(s.sequenceOf(at, source, 0), s.sequenceOf(at, target, column))
 	}
 	return nil
+}
+
+// releaseSequences queues the tables for sequences that lose their columns, and passes the counters on. The caller
+// must make COMMIT set a fence on the tables that have those now.
+func (s *session) releaseSequences(ctx context.Context, releases []ddl.Release) error {
+	for _, release := range releases {
+		staged, err := s.createStaged(ctx, *release.Table, "")
+		if err != nil {
+			return err
+		}
+		if _, err := s.queue(ctx, ddl.Rename(staged, release.Table.DefName())); err != nil {
+			return unlocated(err)
+		}
+		if release.Stored.Table == nil {
+			continue
+		}
+		at, err := s.currentRevision(ctx, ident.RightWrite)
+		if err != nil {
+			return err
+		}
+		source := write.SameTable(at.graph, release.Stored.Table)
+		target := ast.AsWritableTable(at.graph.Catalog().Relation(staged))
+		if source == nil || target == nil || source.Revision() != release.Stored.Table.Revision() {
+			return query.NewError(fault.QueryInterrupted, "another transaction has changed the table",
+				"run the transaction again")
+		}
+		s.txn.writes.CopySequence(s.sequenceOf(at, source, release.Stored.Index), s.sequenceOf(at, target, 0))
+	}
+	return nil
+}
+
+// releaseSequencesOfDropped precedes DROP TABLE. It keeps the sequences that the tables use but do not own.
+func (s *session) releaseSequencesOfDropped(ctx context.Context, draft *ddl.Draft, drop *ast.Drop) error {
+	var releases []ddl.Release
+	for _, name := range drop.Names() {
+		table := ast.AsWritableTable(draft.Catalog.Relation(s.namesIn(draft.Catalog).Find(string(name.Name))))
+		if table != nil {
+			releases = append(releases, draft.Releases(table, nil)...)
+		}
+	}
+	if releases == nil {
+		return nil
+	}
+	at, err := s.currentRevision(ctx, ident.RightWrite)
+	if err != nil {
+		return err
+	}
+	for _, release := range releases {
+		if release.Stored.Table != nil {
+			s.txn.reads = append(s.txn.reads, write.ReadAt(at.domain, release.Stored.Table, writelog.AnyEpoch))
+		}
+	}
+	return s.releaseSequences(ctx, releases)
 }

@@ -144,6 +144,46 @@ func (s *session) prepareSequenceCall(ctx context.Context, text string, declared
 	return &statement{parameters: p.parameters, columns: []query.Column{{Name: name, Type: types.Of(types.I64)}}, run: run}, nil
 }
 
+// withoutOwnNextval returns an INSERT with DEFAULT in place of each value nextval('s') that is the default of its
+// column anyway. It returns any other text unchanged.
+func (s *session) withoutOwnNextval(ctx context.Context, text string) string {
+	stmt, _ := parse.Statement(text)
+	insert, ok := stmt.(*ast.Insert)
+	if !ok || insert.Query != nil {
+		return text
+	}
+	draft, err := s.currentDraft(ctx, ident.RightConnect)
+	if err != nil { // the caller has the error of the compiler
+		return text
+	}
+	names := s.namesIn(draft.Catalog)
+	table := ast.AsWritableTable(draft.Catalog.Relation(names.Find(insert.Table.QualifiedName().Text)))
+	if table == nil {
+		return text
+	}
+
+	var edits []parse.Edit
+	sequences := map[string]ddl.TablePart{}
+	for i, value := range parse.InsertedValues(insert, nil) {
+		name := ast.NextvalSequence(value)
+		if name == "" {
+			continue
+		}
+		if _, known := sequences[name]; !known {
+			sequences[name] = names.FindSequence(name)
+		}
+		column := i % len(insert.Values[0])
+		if column < len(insert.Columns) {
+			column = table.ColumnIndex(insert.Columns[column].Text)
+		}
+		if sequences[name] == (ddl.TablePart{Table: table, Index: column}) {
+			// The padding keeps the positions of later errors.
+			edits = append(edits, parse.Edit{Span: value.Span, Text: fmt.Sprintf("%-*s", value.Span.Length, "DEFAULT")})
+		}
+	}
+	return parse.ApplyEdits(text, edits)
+}
+
 // sequenceRows calls a function of a sequence for each row of arguments.
 type sequenceRows struct {
 	query.Rows
@@ -221,8 +261,9 @@ func (r sequenceRows) call(ctx context.Context, arguments []arrow.Array, row int
 	if arguments[3].(*array.Boolean).Value(row) {
 		next += q.Identity().Increment
 	}
-	if value < 1 || next < value {
-		return 0, query.NewError(fault.ValueRange, "the value is outside the range of the sequence", "pass a positive number")
+	if value < 1 || next < value || value > cmp.Or(q.Identity().Max, value) {
+		return 0, query.NewError(fault.ValueRange, "the value is outside the range of the sequence",
+			fmt.Sprint("pass a number from 1 to ", q.Greatest()))
 	}
 	err = s.txn.writes.SetNext(ctx, q, next)
 	if err == nil && next > value {

@@ -84,6 +84,9 @@ func (s *session) prepareExpanded(ctx context.Context, text string, declared []q
 		if read, err := s.prepareSequenceRead(ctx, text, declared); read != nil || err != nil {
 			return read, err
 		}
+		if plain := s.withoutOwnNextval(ctx, text); plain != text {
+			return s.prepareOrdinary(ctx, plain, declared)
+		}
 	}
 	return st, err
 }

@@ -76,14 +76,14 @@ func (s *session) prepareTableCommand(ctx context.Context, p parsed, declared []
 		case *ast.CreateSequence:
 			err = s.createSequence(ctx, c, call.Last)
 		case *ast.OwnSequence:
-			err = s.ownSequence(ctx, c)
+			err = s.ownSequence(ctx, c, call.Last)
 		case *ast.RenameSequence:
 			err = s.renameSequence(ctx, c)
 		case *ast.DropSequence:
 			err = s.dropSequences(ctx, c)
 		case *ast.Comment:
 			err = s.comment(ctx, c, call.Last)
-		case *ast.IgnoredGrant:
+		case *ast.Ignored:
 			s.notice(fault.SQLUnsupported, c.Notice)
 		}
 		return query.Result{Command: commandTag(p.text)}, err
@@ -103,35 +103,24 @@ func (s *session) comment(ctx context.Context, c *ast.Comment, last bool) error 
 	return s.executeGenerated(ctx, print.Statement(alter), last)
 }
 
-// checkAddedColumns checks the new columns of an ALTER that the control plane executes. A duplicate
-// thus gets PostgreSQL's error code.
-func (s *session) checkAddedColumns(draft *ddl.Draft, alter *ast.Alter) error {
-	table := ast.AsWritableTable(draft.Catalog.Relation(s.namesIn(draft.Catalog).Find(string(alter.Name.Name))))
-	var change ast.TableChange
-	for _, op := range alter.Ops {
-		if added, ok := op.Value.(ast.AddedColumn); ok {
-			change.Added.Columns = append(change.Added.Columns, added.Column)
-		}
-	}
-	if table == nil || change.Added.Columns == nil || !draft.Complete() {
-		return nil
-	}
-	return draft.NewRewrite(table).Apply(change)
-}
-
-// caseVariantChange returns an ALTER as a change that the session executes, if it adds a column whose name differs from
-// that of another only in case. The stored fields of such columns depend on both names. Otherwise it returns nil.
-func caseVariantChange(names ddl.Names, stmt ast.Statement, text string) *ast.ChangeTable {
+// collidingChange returns an ALTER as a change that the session executes, if it adds a column whose name equals that
+// of another in some case. The stored fields of case variants depend on both names, and a duplicate gets PostgreSQL's
+// error code. Otherwise it returns nil.
+func collidingChange(names ddl.Names, stmt ast.Statement, text string) *ast.ChangeTable {
 	alter, ok := stmt.(*ast.Alter)
 	if !ok {
 		return nil
 	}
 	table := ast.AsWritableTable(names.Catalog.Relation(names.Find(string(alter.Name.Name))))
-	addsVariant := func(op ast.AlterOp) bool {
+	var earlier []string
+	collides := func(op ast.AlterOp) bool {
 		added, ok := op.Value.(ast.AddedColumn)
-		return ok && table.ColumnIndex(added.Column.Name.Text) >= 0
+		name := added.Column.Name.Text
+		isRepeated := slices.Contains(earlier, name)
+		earlier = append(earlier, name)
+		return ok && (isRepeated || table.ColumnIndex(name) >= 0)
 	}
-	if table == nil || !slices.ContainsFunc(alter.Ops, addsVariant) {
+	if table == nil || !slices.ContainsFunc(alter.Ops, collides) {
 		return nil
 	}
 	command, _ := parse.TableCommand(text) // the control plane reports an error
@@ -219,13 +208,16 @@ func (s *session) queueTableChange(ctx context.Context, c *ast.ChangeTable) erro
 	}
 
 	// Only the draft after the change shows whether the views still compile to the same columns.
-	before := draft.Catalog
+	before, releases := draft.Catalog, draft.Releases(table, rewrite)
 	inPlace, err := s.redefineTable(ctx, draft, rewrite)
 	if err == nil && !inPlace {
 		err = draft.CheckReplaceable(table)
 	}
 	if err == nil && !inPlace {
 		err = s.copyTable(ctx, rewrite)
+	}
+	if err == nil {
+		err = s.releaseSequences(ctx, releases)
 	}
 	if err != nil {
 		return err

@@ -33,6 +33,12 @@ type Sequence struct {
 // Identity returns the declaration of the sequence.
 func (q Sequence) Identity() *ast.Identity { return q.Table.Columns[q.Column].Identity }
 
+// Greatest returns the last value that the sequence may reach and that fits its column.
+func (q Sequence) Greatest() int64 {
+	bits := q.Table.Columns[q.Column].Type.Scalar.Bits()
+	return min(q.Identity().Greatest(bits), math.MaxInt64>>(64-bits))
+}
+
 // id identifies the sequence in its cluster.
 func (q Sequence) id() string {
 	return fmt.Sprint(q.Domain.Created, " ", model.LoggedTableOf(q.Table).ID, " ", q.Table.ColumnNumber(q.Column))
@@ -49,8 +55,11 @@ func (q Sequence) unchanged() writelog.SequenceChange {
 func (tx *Transaction) Draw(ctx context.Context, q Sequence, n int) (first int64, err error) {
 	increment := q.Identity().Increment
 	exhausted := func() error {
-		return query.NewError(fault.ValueRange, "the sequence "+q.Table.SequenceName(q.Column)+" has reached its maximum",
-			"change the type of the column to BIGINT")
+		hint := "change the type of the column to BIGINT"
+		if q.Greatest() == q.Identity().Greatest(64) {
+			hint = "restart it, or use a BIGINT sequence without MAXVALUE"
+		}
+		return query.NewError(fault.ValueRange, "the sequence "+q.Table.SequenceName(q.Column)+" has reached its maximum", hint)
 	}
 	if int64(n) > math.MaxInt64/increment {
 		return 0, exhausted()
@@ -58,8 +67,7 @@ func (tx *Transaction) Draw(ctx context.Context, q Sequence, n int) (first int64
 	change := q.unchanged()
 	change.Advance = int64(n) * increment
 	first, err = tx.changeSequence(ctx, q, change)
-	greatest := int64(math.MaxInt64) >> (64 - q.Table.Columns[q.Column].Type.Scalar.Bits())
-	if n > 0 && (first > math.MaxInt64-change.Advance || first+change.Advance-increment > greatest) {
+	if n > 0 && (first > math.MaxInt64-change.Advance || first+change.Advance-increment > q.Greatest()) {
 		return 0, exhausted()
 	}
 	return first, err
@@ -115,7 +123,7 @@ func (tx *Transaction) restartOf(q Sequence) int {
 // That is safe, because its TRUNCATE conflicts with every other write to the table.
 func (tx *Transaction) restartSequences(t *table) {
 	for i, column := range t.definition.Columns {
-		if column.Identity != nil {
+		if column.Identity != nil && !column.Identity.Unowned {
 			change := Sequence{Table: t.definition, Column: i}.unchanged()
 			change.Restart = true
 			tx.restarted = append(slices.Clip(tx.restarted), change)

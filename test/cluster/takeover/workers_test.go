@@ -137,11 +137,6 @@ var soakWorkerFaults = []workerFault{
 		owner.Signal(syscall.SIGCONT)
 		f.c.away = nil
 	}},
-	{"stop an owner", func(f *spreadFlow, owner *nodes.Node) {
-		owner.Stop()
-		f.staysExact()
-		f.c.restart(owner)
-	}},
 }
 
 var workerFaults = []workerFault{
@@ -152,6 +147,11 @@ var workerFaults = []workerFault{
 		}
 		f.staysExact()
 		f.c.restart(victims...)
+	}},
+	{"stop an owner", func(f *spreadFlow, owner *nodes.Node) {
+		owner.Stop()
+		f.staysExact()
+		f.c.restart(owner)
 	}},
 	{"lose the quorum", func(f *spreadFlow, _ *nodes.Node) { f.loseQuorum() }},
 }

@@ -49,6 +49,11 @@ INSERT INTO u VALUES (0)
 CREATE INDEX by_b ON u (b); ALTER TABLE ONLY u REPLICA IDENTITY FULL; ALTER TABLE u CLUSTER ON by_b
 ALTER TABLE u ALTER b SET STATISTICS 500, ALTER c SET DEFAULT 2, ALTER COLUMN c SET STORAGE PLAIN; INSERT INTO u VALUES (1) RETURNING c
 ALTER TABLE absent REPLICA IDENTITY FULL
+CREATE INDEX some_b ON u USING btree (b) WHERE (c IS NOT NULL); CREATE INDEX sums ON u USING btree (((b + c)))
+!CREATE UNIQUE INDEX one_b ON u (b) WHERE c > 0
+CREATE TABLE stamped (a timestamptz DEFAULT CURRENT_TIMESTAMP(3), b timestamp DEFAULT LOCALTIMESTAMP(0), c date DEFAULT ('now'::text)::date)
+INSERT INTO stamped DEFAULT VALUES RETURNING a = now()::timestamptz(3), b = now()::timestamp(0), c = current_date
+SELECT current_timestamp(0), localtimestamp(2) WHERE false
 
 -- Dumps spell the constants of a char(n), IN and SIMILAR TO like this.
 CREATE TABLE coded (c char(3) DEFAULT 'x'::bpchar CHECK (c = ANY (ARRAY['x'::bpchar, 'yy '::bpchar])), b bpchar DEFAULT 'b ')
