@@ -232,6 +232,9 @@ func (s *Staging) canRun(definitions catalog.Catalog, part ast.Definition) bool 
 	if ingestor, ok := part.(*ast.CreateIngestor); ok && sqlparts.TableOf(definitions, ingestor) == view.Name {
 		return false // its table gets another source
 	}
+	if final, ok := s.final.After.Find(view).(*ast.CreateView); ok && s.final.movedColumnsOf(final) != nil {
+		return false // until the switch, a field of the same name has the values of another column
+	}
 	same := true
 	catalog.Closure(definitions.Dependencies(part), func(ref ident.Ref, add func(ident.Ref)) {
 		now, final := definitions.Find(ref), s.final.After.Find(ref)
