@@ -16,6 +16,7 @@ import (
 	"github.com/nervix-go/nervix/host/control/planner"
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/kernel/vtime"
 	"github.com/nervix-go/nervix/host/model/retired"
 	"github.com/nervix-go/nervix/host/nspl/ast"
@@ -60,6 +61,8 @@ type listEntry struct {
 	Uses       []string        `json:"uses,omitempty"`
 	Definition string          `json:"definition,omitempty"`
 	Descriptor json.RawMessage `json:"descriptor,omitempty"`
+	// ExactDefinition is set if Definition differs from the stored text; see withReleasedTypes.
+	ExactDefinition string `json:"exact_definition,omitempty"`
 	// StorageName accompanies the Definition of an object that is stored under another name.
 	StorageName ident.Name `json:"storage_name,omitempty"`
 }
@@ -177,6 +180,10 @@ func listObjects(state *registry.State, user ident.Name, d *registry.Domain, s *
 			}
 			e.Definition, e.Descriptor = text, []byte(def.Descriptor)
 			e.StorageName = def.StorageName
+			released := withReleasedTypes(text)
+			if e.Owner != "" && released != text && len(text) < listPageBytes/4 { // both texts must fit in a frame
+				e.Definition, e.ExactDefinition = released, text
+			}
 		}
 		line, element := renderEntry(def, e)
 		size := p.text.Len() + len(p.data) + len(line) + len(element)
@@ -191,6 +198,12 @@ func listObjects(state *registry.State, user ident.Name, d *registry.Domain, s *
 		p.add(line, element)
 	}
 	return p.response(), nil
+}
+
+// withReleasedTypes returns a generated definition that the nervix of release 0.6 can parse. That program
+// fails on an unknown type even in an export, which prints only the tables and views that own such definitions.
+func withReleasedTypes(text string) string {
+	return strings.ReplaceAll(text, types.WideDatetime.String(), types.Datetime.String())
 }
 
 func renderEntry(def *registry.Definition, e listEntry) (line string, element []byte) {

@@ -41,6 +41,8 @@ type Entry struct {
 	Starts     uint64          `json:"start_version"`
 	Failed     uint64          `json:"failed_starts"`
 	Imported   bool            `json:"imported"`
+	// ExactDefinition replaces a Definition that the node has simplified for older programs.
+	ExactDefinition string `json:"exact_definition"`
 	// Incomplete counts the incomplete tables, views and emitters of a domain.
 	Incomplete int `json:"incomplete"`
 	// ConnectOnly is set for a domain on which the user lacks READ.
@@ -169,7 +171,10 @@ func (c Catalog) listDefinitions(ctx context.Context, domain ident.Domain) (all 
 			if len(page) == 0 {
 				break
 			}
-			all = append(all, page...)
+			for _, one := range page {
+				one.Definition = cmp.Or(one.ExactDefinition, one.Definition)
+				all = append(all, one)
+			}
 			s.After = &ast.Ident{Name: page[len(page)-1].Name}
 		}
 	}

@@ -300,3 +300,14 @@ func TestWideTimestampsKeepThePropertiesOfViews(t *testing.T) {
 		})
 	}
 }
+
+// The nervix of release 0.6 parses each listed definition, and does not know the type of wide timestamps.
+func TestListedDefinitionsHaveReleasedTypes(t *testing.T) {
+	w := nodes.NewWorkspace(t)
+	conn := pgclient.CreateDatabase(t, w.Serve("--default-dialect=postgres"), "shop")
+	conn.Run("CREATE TABLE t (at timestamp); CREATE VIEW v AS SELECT max(at) FROM t")
+	listed := w.Nervix("--domain", "shop", "--format", "jsonl", "-c", "LIST SCHEMAS WITH DEFINITIONS").Must(t)
+	nodes.Contains(t, listed, `"definition":"CREATE SCHEMA t (_op STRING, at DATETIME OPTIONAL, _rowid I64)"`)
+	nodes.Contains(t, listed, `"exact_definition":"CREATE SCHEMA t (_op STRING, at WIDE_DATETIME OPTIONAL, _rowid I64)"`)
+	nodes.Contains(t, w.Apply(w.Nervix("--domain", "shop", "export").Must(t)), "nothing to do")
+}
