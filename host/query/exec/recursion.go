@@ -22,8 +22,8 @@ import (
 // are plans of their own. To the compiler, the name of the query is a supplied input: in step it has
 // the rows of the previous round, and elsewhere those of all rounds.
 //
-// Only the outermost query of a plan can be recursive, so a recursive view cannot be inlined. It is an input
-// too, whose seed is the view's whole query and whose step is nil.
+// The compiler cannot plan those terms, so it cannot inline a recursive view. That is an input too, whose
+// seed is the view's whole query and whose step is nil.
 type recursion struct {
 	input      ident.Name
 	seed, step *Plan
@@ -34,39 +34,89 @@ const recursionHint = "write WITH RECURSIVE r AS (first rows UNION ALL further r
 
 // planRecursions sets p.recursions, and replaces their queries in r with inputs.
 func (p *Plan) planRecursions(r *request) error {
-	for i, named := range r.query.With {
-		if !named.Recursive || r.subscription {
-			continue
-		}
-		if p.recursions == nil { // the caller owns these
-			p.recursions = map[ident.Name]*recursion{}
-			r.query = new(*r.query)
-			r.query.With = slices.Clone(r.query.With)
-			r.Inputs = maps.Collect(maps.All(r.Inputs))
-			r.Layouts = maps.Collect(maps.All(r.Layouts))
-		}
-		if err := p.planRecursion(r, i); err != nil {
+	nested := !r.partial && hasNestedRecursion(r.query)
+	if r.subscription || !nested && !r.query.IsRecursive() {
+		return nil
+	}
+	p.recursions = map[ident.Name]*recursion{}
+
+	// The caller owns the query and the maps.
+	r.Inputs = maps.Collect(maps.All(r.Inputs))
+	r.Layouts = maps.Collect(maps.All(r.Layouts))
+	if nested {
+		r.query = astutil.Clone(r.query)
+		return p.planNestedRecursions(r, nil, r.query)
+	}
+	r.query = new(*r.query)
+	r.query.With = slices.Clone(r.query.With)
+	for i := range r.query.With {
+		if err := p.planRecursion(r, nil, r.query.With, i); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (p *Plan) planRecursion(r *request, index int) (err error) {
-	named := &r.query.With[index]
-	if !named.Query.ReadsNamed(r.query.With, index) { // the session has found a table in that spelling
+// hasNestedRecursion reports whether a subquery of q begins with a recursion.
+func hasNestedRecursion(q *ast.Query) (found bool) {
+	ast.InspectSQL(q, func(node any) bool {
+		switch node := node.(type) {
+		case *ast.Query:
+			found = found || node != q && node.IsRecursive()
+		case *ast.SQLExpr:
+			return !found && node.Kind > ast.SQLString // an INSERT can have very many literals
+		}
+		return !found
+	})
+	return found
+}
+
+// planNestedRecursions plans the recursions of q and of its subqueries. outer has the named queries around q.
+//
+// The terms of a correlated recursion do not compile on their own. It is left to the compiler, which rejects or unrolls it.
+func (p *Plan) planNestedRecursions(r *request, outer []ast.NamedQuery, q *ast.Query) (err error) {
+	for i, named := range q.With {
+		if named.Recursive {
+			err = p.planRecursion(r, outer, q.With, i)
+		} else {
+			err = p.planNestedRecursions(r, slices.Concat(outer, q.With[:i]), named.Query)
+		}
+		if err != nil && q != r.query && (r.OnlyCatalog || query.Diagnose(err)[0].Code == fault.SQLName) {
+			q.With[i], err = named, nil
+		}
+		if err != nil {
+			return err
+		}
+	}
+	ast.InspectSQL(q, func(node any) bool {
+		if subquery, ok := node.(*ast.Query); ok && subquery != q && err == nil {
+			err = p.planNestedRecursions(r, slices.Concat(outer, q.With), subquery)
+			return false
+		}
+		_, isNamed := node.(*ast.NamedQuery)
+		return !isNamed && err == nil
+	})
+	return err
+}
+
+// planRecursion plans the query with an index in a WITH clause, if it is recursive. outer has the named queries
+// around that clause.
+func (p *Plan) planRecursion(r *request, outer, clause []ast.NamedQuery, index int) (err error) {
+	named := &clause[index]
+	if !named.Recursive || !named.Query.ReadsNamed(clause, index) { // the session may have found a table in that spelling
 		named.Recursive = false
 		return nil
 	}
-	seed, step, ok := ast.RecursiveTerms(r.query.With, index)
+	seed, step, ok := ast.RecursiveTerms(clause, index)
 	if !ok {
 		return errorAt(named.Name.Span, fault.SQLUnsupported, "this form of WITH RECURSIVE is not supported", recursionHint)
 	}
 
 	// The seed decides the columns of the input.
-	c := &recursion{input: ident.Name("recursive query " + strconv.Itoa(index+1)), distinct: !step.Selects[0].Operator.All}
+	input := ident.Name("recursive query " + strconv.Itoa(len(p.recursions)+1))
+	c := &recursion{input: input, distinct: !step.Selects[0].Operator.All}
 	p.recursions[c.input] = c
-	c.seed, err = p.planWideTerm(r, index, selectAll(&ast.FromItem{Node: seed.Node, Query: &seed}))
+	c.seed, err = p.planWideTerm(r, slices.Concat(outer, clause[:index]), selectAll(&ast.FromItem{Node: seed.Node, Query: &seed}))
 	if err != nil {
 		return err
 	}
@@ -77,10 +127,11 @@ func (p *Plan) planRecursion(r *request, index int) (err error) {
 
 	// DuckDB casts the rows of the step to those columns, and PostgreSQL requires equal types.
 	stepQuery := selectAll(&ast.FromItem{Node: step.Node, Query: &step})
-	c.step, err = p.planWideTerm(r, index+1, stepQuery)
+	visible := slices.Concat(outer, clause[:index+1])
+	c.step, err = p.planWideTerm(r, visible, stepQuery)
 	if err == nil && !r.Dialect.Postgres && len(c.seed.columns) == len(c.step.columns) {
 		stepQuery.Selects[0].Items = c.convertedColumns()
-		c.step, err = p.planTerm(r, index+1, stepQuery)
+		c.step, err = p.planTerm(r, visible, stepQuery)
 	}
 	if err != nil {
 		return err
@@ -93,10 +144,10 @@ func selectAll(from *ast.FromItem) *ast.Query {
 	return &ast.Query{Node: from.Node, Selects: []*ast.Select{{Node: from.Node, Items: []ast.SelectItem{star}, From: from}}}
 }
 
-// planTerm compiles a query that sees the first named queries of r. It adds the types that it infers
+// planTerm compiles a query that sees some named queries of r. It adds the types that it infers
 // for parameters to r.
-func (p *Plan) planTerm(r *request, visible int, q *ast.Query) (*Plan, error) {
-	q.With, q.Text, q.Zone, q.OfView = r.query.With[:visible], r.query.Text, r.query.Zone, r.query.OfView
+func (p *Plan) planTerm(r *request, visible []ast.NamedQuery, q *ast.Query) (*Plan, error) {
+	q.With, q.Text, q.Zone, q.OfView = visible, r.query.Text, r.query.Zone, r.query.OfView
 	options := r.Options
 	options.CacheKey = ""
 	term, err := p.executor.prepare(request{Options: options, graph: r.graph, query: q, partial: true})
@@ -110,7 +161,7 @@ func (p *Plan) planTerm(r *request, visible int, q *ast.Query) (*Plan, error) {
 
 // planWideTerm is planTerm for a result of selectAll. In PostgreSQL's dialect it widens all timestamps, so
 // that those of the two terms have the same type.
-func (p *Plan) planWideTerm(r *request, visible int, q *ast.Query) (*Plan, error) {
+func (p *Plan) planWideTerm(r *request, visible []ast.NamedQuery, q *ast.Query) (*Plan, error) {
 	term, err := p.planTerm(r, visible, q)
 	isNarrow := func(c query.Column) bool { return c.Type.Leaf() == types.Datetime }
 	if err != nil || !r.Dialect.Postgres || !slices.ContainsFunc(term.columns, isNarrow) {

@@ -286,10 +286,12 @@ func TestEffectsFollowTheRows(t *testing.T) {
 	}
 }
 
-func TestLongRecursionInSubqueryFails(t *testing.T) {
-	const text = "SELECT (WITH RECURSIVE r(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM r WHERE n < %d) SELECT max(n) FROM r)"
-	require.Equal(t, mustRun(t, sessionWith(0), fmt.Sprintf(text, 4)), "4")
-	_, err := run(t.Context(), sessionWith(0), fmt.Sprintf(text, 5))
+func TestLongRecursionFailsOnlyIfCorrelated(t *testing.T) {
+	const text = "SELECT (WITH RECURSIVE r(n) AS (SELECT %s UNION ALL SELECT n + 1 FROM r WHERE n < %d) SELECT max(n) FROM r) " +
+		"FROM (VALUES (1)) v(one)"
+	require.Equal(t, mustRun(t, sessionWith(0), fmt.Sprintf(text, "1", 100)), "100")
+	require.Equal(t, mustRun(t, sessionWith(0), fmt.Sprintf(text, "one", 4)), "4")
+	_, err := run(t.Context(), sessionWith(0), fmt.Sprintf(text, "one", 5))
 	require.Equal(t, codeOf(err), fault.EvaluationFailed)
 }
 

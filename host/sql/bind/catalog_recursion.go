@@ -10,7 +10,7 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/ast"
 )
 
-// The executor runs only a recursion that begins a statement. But clients also follow chains of types or
+// The executor runs only a recursion that is not correlated. But clients also follow chains of types or
 // roles in correlated subqueries of the catalog. Those chains are short, so the binder writes out their
 // first rounds:
 //
@@ -59,7 +59,7 @@ func setOperand(operator ast.SetOperator, q *ast.Query) *ast.Select {
 func (b *Binder) rejectOmittedRounds(s *scope, n *namedQuery) {
 	c := b.newClause("WITH", &scope{}, n.around)
 	hasMore := c.subqueryValue(&ast.SQLExpr{Kind: ast.SQLSubquery, Text: "exists", Query: n.omitted})
-	message := fmt.Sprintf("WITH RECURSIVE in a subquery has more than %d rounds; begin the statement with it",
+	message := fmt.Sprintf("WITH RECURSIVE in a correlated subquery has more than %d rounds; begin the statement with it",
 		b.env.AdHoc.UnrolledRounds)
 	s.node = c.filter(s.node, b.FailIf(hasMore, message))
 }

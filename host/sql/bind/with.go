@@ -33,8 +33,8 @@ func (b *Binder) declare(q *ast.Query, around enclosing) enclosing {
 		}
 		if named.Recursive { // the executor of ad-hoc queries has replaced those that it supports
 			b.FailAt(named.Name.Span, fault.SQLUnsupported, "WITH RECURSIVE is not supported here",
-				"it can only begin an ad-hoc statement or a plain view over stored rows; "+
-					"elsewhere, write one join for each level")
+				"it can begin a plain view over stored rows, or be in an ad-hoc statement if it uses only its own "+
+					"tables and columns; elsewhere, write one join for each level")
 		}
 		if named.ReadsLater && b.Dialect.PostgresNames() {
 			b.FailAt(named.Name.Span, fault.SQLUnsupported, "a query of WITH RECURSIVE cannot read a later one",
