@@ -148,7 +148,7 @@ func (s *session) awaitFence(
 		}
 		// The holder cannot commit before a transaction with a marker has ended. It may also wait for a lock of this
 		// one, which would fail anyway if the holder commits.
-		if s.txn.hasMarker || isOpen && len(s.txn.lockRenewals) > 0 {
+		if s.txn.hasMarker || isOpen && len(s.txn.tableLocks) > 0 {
 			message := "deadlock detected: another transaction is changing TABLE " + string(table) +
 				", and may wait for the definitions of this one, so nothing was committed"
 			return nil, query.NewError(fault.LockDeadlock, message, "run the transaction again")

@@ -82,8 +82,8 @@ type transaction struct {
 	classified int
 	// redefined has a read for each change of a table in place. Its epoch is that of the scan, if there was one.
 	redefined write.Reads
-	// lockRenewals has a function for each table lock that ends its renewal; see lockTable.
-	lockRenewals []func()
+	// tableLocks has those that the queued definitions hold, oldest first.
+	tableLocks []tableLock
 	// owner lists a native transaction as a session while it has staged tables, so that CleanUp keeps them.
 	owner *activity.Session
 	// staged counts the tables that the transaction has tried to stage, and so may leave behind.
@@ -114,6 +114,7 @@ type savepoint struct {
 	writes           write.Transaction
 	queued, declared int
 	redefined        write.Reads
+	tableLocks       []tableLock
 	// preconditions is the length of that list.
 	preconditions  int
 	audited        int // the length of pendingEvents.events
@@ -339,7 +340,7 @@ func (s *session) addSavepoint(ctx context.Context, name string) error {
 		name: name, settings: s.settings, writes: t.writes.Savepoint(), queued: len(t.queued), declared: s.declared,
 		number: s.lastSavepoint, writeSavepoint: t.writeSavepoint, early: len(t.early),
 		preconditions: len(t.preconditions), audited: len(t.audited.events), totalBytes: totalBytes,
-		redefined: slices.Clip(t.redefined),
+		redefined: slices.Clip(t.redefined), tableLocks: slices.Clip(t.tableLocks),
 	})
 	return nil
 }
@@ -400,6 +401,7 @@ func (s *session) rollbackTo(ctx context.Context, name string) (int, error) {
 		t.keepSavepoints(0) // their definitions are lost
 		return 0, err
 	}
+	s.restoreTableLocks(ctx, &p)
 	s.locks.EndTransaction(p.number)
 	t.failed = false
 	return p.number, nil

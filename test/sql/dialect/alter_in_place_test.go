@@ -148,6 +148,19 @@ func TestFailedMigrationsReleaseWriters(t *testing.T) {
 	writer.Run("SET lock_timeout = '20s'; INSERT INTO t VALUES (2)")
 	migration.Run("COMMIT")
 
+	// An error releases only the locks that were taken after the newest savepoint.
+	migration.Run("CREATE TABLE u (n int)")
+	migration.Run(lock + "; SAVEPOINT s; ALTER TABLE u ALTER n SET NOT NULL")
+	migration.ExpectError("SELECT 1 / 0", "22012")
+	writer.Run("INSERT INTO u VALUES (NULL); SET lock_timeout = 20")
+	writer.ExpectError("INSERT INTO t VALUES (1)", lockTimedOut)
+	migration.ExpectError("SELECT 1", "25P02")
+	migration.Run("ROLLBACK TO s; ALTER TABLE u ADD m int; ROLLBACK TO s")
+	writer.ExpectError("INSERT INTO t VALUES (1)", lockTimedOut)
+	migration.Run("COMMIT")
+	writer.ExpectError("SET lock_timeout = '20s'; INSERT INTO t VALUES (NULL)", "23502")
+	migration.Run("ALTER TABLE t ALTER n DROP NOT NULL")
+
 	// The timeout is shorter than the age at which any lock counts as abandoned.
 	migration.Run(lock)
 	node.Kill()
