@@ -115,3 +115,13 @@ func (a *alteration) addValue(enum *ast.CreateType, added ast.AddedValue) {
 		enum.Values = slices.Insert(enum.Values, position, added.Value)
 	}
 }
+
+// IsUncommittedElsewhere reports whether a definition has the ProvisionalLabel of another session than the one with
+// a namespace for temporary objects. def may be nil.
+func IsUncommittedElsewhere(def ast.Definition, temporary string) bool {
+	if def == nil || !ast.IsInlined(def.DefKind()) {
+		return false
+	}
+	owner := def.Head().Labels[ProvisionalLabel]
+	return owner != "" && ast.TemporaryPrefix+owner != temporary
+}

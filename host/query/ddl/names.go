@@ -8,6 +8,7 @@ import (
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/model/catalog"
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/nspl/parse"
@@ -302,7 +303,8 @@ func QualifiedName(name ident.Name) string {
 // SchemaOf returns the first namespace of the path that has a type or routine with a name, or "".
 func (n Names) SchemaOf(kind ident.Kind, name string) string {
 	for _, namespace := range n.Path() {
-		if n.Catalog.Find(ident.Ref{Kind: kind, Name: ast.InNamespace(namespace, name)}) != nil {
+		def := n.Catalog.Find(ident.Ref{Kind: kind, Name: ast.InNamespace(namespace, name)})
+		if def != nil && !model.IsUncommittedElsewhere(def, n.Temporary) {
 			return namespace
 		}
 	}

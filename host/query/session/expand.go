@@ -25,7 +25,10 @@ const notEnforced = "not_enforced"
 
 // prepareText prepares a statement that is not a command of the session.
 func (s *session) prepareText(ctx context.Context, text string, declared []query.Column) (*statement, error) {
-	expanded, foreignKeys := s.expand(text)
+	expanded, foreignKeys, err := s.expand(text)
+	if err != nil {
+		return nil, err
+	}
 	st, err := s.prepareExpanded(ctx, expanded, declared)
 	if expanded == text {
 		return st, err
@@ -49,14 +52,14 @@ func (s *session) prepareText(ctx context.Context, text string, declared []query
 }
 
 // expand applies parse.Expand to a statement of PostgreSQL's dialect.
-func (s *session) expand(text string) (_ string, foreignKeys int) {
+func (s *session) expand(text string) (_ string, foreignKeys int, _ error) {
 	d := s.config.Control.State().Domains[s.domain]
 	if d == nil || !s.translatesNames() {
-		return text, 0
+		return text, 0, nil
 	}
 	graph, err := s.graphOf(d)
 	if err != nil { // a statement that needs the graph reports the error
-		return text, 0
+		return text, 0, nil
 	}
 	defines := lex.SQL(text, 0).IsWord("CREATE", "ALTER", "DROP", "COMMENT")
 	names := s.namesIn(graph.Catalog())
@@ -64,17 +67,19 @@ func (s *session) expand(text string) (_ string, foreignKeys int) {
 		names = s.namesIn(s.draftAt(revision{d, graph}).Catalog)
 	}
 	if !defines && !mentionsInlined(names, text) {
-		return text, 0
+		return text, 0, nil
 	}
 
 	withPublic := names
 	withPublic.SearchPath += "," + ast.PublicSchema
 	plain, _ := cutPersistence(text)
+	uses := uncommittedUses{names: names}
+	uses.checkQualified(plain)
 	edits, foreignKeys := parse.Expand(plain, parse.Session{
-		Find: finderOf(names), FindInBody: finderOf(withPublic), Schema: cmp.Or(names.Path()...),
-		AcceptsForeignKeys: s.settings.value("foreign_keys") == notEnforced,
+		Find: uses.checking(finderOf(names)), FindInBody: uses.checking(finderOf(withPublic)),
+		Schema: cmp.Or(names.Path()...), AcceptsForeignKeys: s.settings.value("foreign_keys") == notEnforced,
 	})
-	return parse.ApplyEdits(text, edits), foreignKeys
+	return parse.ApplyEdits(text, edits), foreignKeys, uses.err
 }
 
 // withAnyTypes expands a text as if every unknown type were an enum, and every foreign key allowed.

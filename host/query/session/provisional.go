@@ -15,15 +15,18 @@ import (
 	"github.com/nervix-go/nervix/host/model/astutil"
 	"github.com/nervix-go/nervix/host/model/generations"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/nspl/lex"
 	"github.com/nervix-go/nervix/host/nspl/parse"
 	"github.com/nervix-go/nervix/host/nspl/print"
+	"github.com/nervix-go/nervix/host/query"
 	"github.com/nervix-go/nervix/host/query/ddl"
 	"github.com/nervix-go/nervix/host/registry"
 )
 
 // The compiler and staged tables can use only committed types and routines. So a transaction commits a new one at
 // once, with model.ProvisionalLabel, and queues the removal of that label. A definition that still has the label
-// when its transaction or session has ended is dropped, like a staged table. Until then other sessions can see it.
+// when its transaction or session has ended is dropped, like a staged table. The catalog of other sessions
+// omits it, and their statements cannot name it.
 
 // createProvisional creates a type or routine in that way, unless its name is in use.
 func (s *session) createProvisional(ctx context.Context, def ast.Definition) (handled bool, _ error) {
@@ -52,6 +55,54 @@ func (s *session) createProvisional(ctx context.Context, def ast.Definition) (ha
 		return true, unlocated(err)
 	}
 	return true, nil
+}
+
+// uncommittedUses finds the provisional definitions of other sessions that a statement names. The compiler
+// would accept those.
+type uncommittedUses struct {
+	names ddl.Names
+	// err is the error for the last one, or nil.
+	err error
+}
+
+func (u *uncommittedUses) check(kind ident.Kind, schema, name string) {
+	ref := ident.Ref{Kind: kind, Name: ast.InNamespace(schema, name)}
+	if !model.IsUncommittedElsewhere(u.names.Catalog.Find(ref), u.names.Temporary) {
+		return
+	}
+	message := kind.String() + " " + string(ref.Name) + " does not exist yet, because its transaction has not committed"
+	diagnostics := query.Diagnose(query.NewError(fault.SQLName, message, "run the statement again after that has ended"))
+	diagnostics[0].Cause = fault.UnknownFunction
+	if kind == ident.KindType {
+		diagnostics[0].Cause = fault.UnknownType
+	}
+	u.err = &query.Error{Diagnostics: diagnostics}
+}
+
+// checking wraps parse.Session.Find. The compiler looks for a name that is left unqualified in the schema public.
+func (u *uncommittedUses) checking(find func(ident.Kind, string) string) func(ident.Kind, string) string {
+	return func(kind ident.Kind, name string) string {
+		schema := find(kind, name)
+		if schema == "" {
+			u.check(kind, ast.PublicSchema, name)
+		}
+		return schema
+	}
+}
+
+// checkQualified checks each `schema.name` in a text.
+func (u *uncommittedUses) checkQualified(text string) {
+	var previous lex.Token
+	for t := lex.SQL(text, 0); t.Kind != lex.EOF; previous, t = t, lex.After(text, t) {
+		if !t.IsSign(".") {
+			continue
+		}
+		name, kind := lex.After(text, t), ident.KindType
+		if lex.After(text, name).IsSign("(") {
+			kind = ident.KindRoutine
+		}
+		u.check(kind, strings.ToLower(previous.Text), strings.ToLower(name.Text))
+	}
 }
 
 func makePermanent(ref ident.Ref) string {

@@ -45,7 +45,26 @@ func TestTypesAndRoutinesOutliveTheirNode(t *testing.T) {
 	node.Kill()
 	conn = pgclient.Connect(t, pgclient.URL(node.Restart(), "shop"))
 	nodes.Eventually(t, "the type of the open transaction is dropped", func() bool {
-		return conn.Run("SELECT typname FROM pg_type WHERE typtype = 'e'") == "Level"
+		return !strings.Contains(conn.Run("LIST TYPES"), "unfinished")
 	})
+	conn.Expect("SELECT typname FROM pg_type WHERE typtype = 'e'", "Level")
 	conn.Expect("SELECT * FROM v", "fatal")
+}
+
+func TestUncommittedTypesAndRoutinesArePrivate(t *testing.T) {
+	_, first, second := twoSessions(t)
+	const listed = "SELECT (SELECT count(*) FROM pg_type WHERE typname = 'mood') + count(*) FROM pg_proc WHERE proname = 'one'"
+	first.Run("BEGIN; CREATE TYPE mood AS ENUM ('ok'); CREATE FUNCTION one() RETURNS int LANGUAGE sql RETURN 1")
+	first.Expect("SELECT 'ok'::mood, public.one()", "ok|1")
+	first.Expect(listed, "2")
+
+	second.Expect(listed, "0")
+	second.ExpectError("SELECT 'ok'::mood", "42704")
+	second.ExpectError("CREATE TABLE t (m public.mood)", "42704")
+	second.ExpectError("SELECT one()", "42883")
+	second.ExpectError("CREATE VIEW v AS SELECT public.one()", "42883")
+
+	first.Run("COMMIT")
+	second.Expect("SELECT 'ok'::mood, one()", "ok|1")
+	second.Expect(listed, "2")
 }

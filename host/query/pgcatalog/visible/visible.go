@@ -45,7 +45,7 @@ func Definitions(
 	d.CanWrite, d.Privileges, d.Grants = state.May(user, ident.RightWrite, domain), access.privileges, access.grants
 	postgres := planner.DialectOf(state.Domains[domain]) == ast.Postgres
 	for def := range graph.Catalog().All() {
-		if ast.IsPrivate(def) {
+		if ast.IsPrivate(def) || model.IsUncommittedElsewhere(def, temporary) {
 			continue
 		}
 		if ast.SessionOf(def.DefName()) != "" {
