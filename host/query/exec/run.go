@@ -71,6 +71,8 @@ type attempt struct {
 	systemRows map[ident.Name]arrow.RecordBatch
 	// catalog is nil until it is needed.
 	catalog Catalog
+	// startedNS is the wall time at which the run was created.
+	startedNS int64
 	// fixpoints has the queries of WITH RECURSIVE that were read.
 	fixpoints map[*recursion]*fixpoint
 	// evaluator is nil until it is needed.
@@ -119,11 +121,11 @@ func (p *Plan) newRun(snapshot query.Snapshot, arguments query.Arguments) (*run,
 		return nil, err
 	}
 	r := &run{plan: p, snapshot: snapshot, arguments: append(slices.Clip(arguments[:len(p.parameters)]), p.literals...)}
-	r.grant = &r.ownGrant
+	r.grant, r.startedNS = &r.ownGrant, osclock.UTC().NS()
 	if snapshot != nil && !p.usesWallClock {
 		r.now = snapshot.Now()
 	} else {
-		r.now = vtime.LogicalFromNS(osclock.UTC().NS())
+		r.now = vtime.LogicalFromNS(r.startedNS)
 	}
 	if p.cutsNow {
 		r.now = vtime.LogicalFromNS(r.now.NS() / 1000 * 1000)

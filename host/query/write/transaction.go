@@ -17,6 +17,7 @@ import (
 	"github.com/nervix-go/nervix/host/nspl/ast"
 	"github.com/nervix-go/nervix/host/operator/writelog"
 	"github.com/nervix-go/nervix/host/query"
+	"github.com/nervix-go/nervix/host/query/exec"
 	"github.com/nervix-go/nervix/host/registry"
 )
 
@@ -152,7 +153,7 @@ func (tx *Transaction) execute(
 
 	t := s.targets[0]
 	x := &execution{
-		Statement: s, ctx: ctx, snapshot: overlaid, arguments: call.Arguments, table: t,
+		Statement: s, ctx: exec.WithStatementTime(ctx), snapshot: overlaid, arguments: call.Arguments, table: t,
 		epoch: snapshot.Epoch(t.name()), earlier: tx.bufferOf(t), earlierBytes: tx.bytes, newRows: tx.newRows,
 		file: tx.file, earlierRows: tx.rows, removed: newLayer(tx.file), written: newLayer(tx.file),
 		moved: newRowList(t.fields, tx.file), returned: newRowList(t.fields, tx.file),

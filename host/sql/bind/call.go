@@ -35,7 +35,7 @@ func (c *clause) call(e *ast.SQLExpr) *plan.Expr {
 	case c.isMonitoringCall(e):
 		return c.monitoringCall(e)
 	case e.IsCall(wallClockFunctions...):
-		c.Fail(fault.SQLUnsupported, e.Text+" is not supported", "use now(), which is the start of the transaction")
+		return c.wallClock(e)
 	case c.isSignal(e):
 		return c.signalTarget(e)
 	case len(e.Args) == 0 && c.sessionValue(e.Text) != nil:
@@ -67,6 +67,16 @@ func (c *clause) call(e *ast.SQLExpr) *plan.Expr {
 		c.Fail(fault.SQLType, e.Text+" is not an aggregate, so it takes no DISTINCT, FILTER or ORDER BY", "remove the clause")
 	}
 	return value
+}
+
+// wallClock binds one of the wallClockFunctions. A default is computed by each write, which is an ad-hoc query.
+func (c *clause) wallClock(e *ast.SQLExpr) *plan.Expr {
+	runsOnce := c.env.AdHoc != nil && !c.env.AdHoc.Subscription || c.name == defaultClause
+	if !c.Dialect.Postgres || !runsOnce || len(e.Args) > 0 {
+		c.Fail(fault.SQLUnsupported, e.Text+" is not supported here", "use now(), which is the start of the transaction")
+	}
+	instant := plan.Type{Type: types.Of(types.Datetime), Logical: plan.Instant}
+	return &plan.Expr{Op: plan.OpCall, Text: "sql_" + e.Text, Type: instant, Volatile: true}
 }
 
 // withoutSchema removes the schema from a call such as main.abs(x), which parses as a method of a column.

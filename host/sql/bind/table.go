@@ -297,12 +297,15 @@ func (b *Binder) withPostgresTypes(def *ast.CreateTable, retained map[string]typ
 	return &table
 }
 
+// defaultClause is clause.name for the default of a column.
+const defaultClause = "DEFAULT"
+
 // checkConstraints binds the defaults and CHECK constraints, only to report their errors. Each write
 // compiles them again.
 func (t *tableBinder) checkConstraints(columns []binding) {
 	for _, column := range t.table.Definition.Columns {
 		if column.Default != nil {
-			t.scalarClause("DEFAULT", &scope{}).expression(column.Cast(sqlapi.AssignmentCast, column.Default))
+			t.scalarClause(defaultClause, &scope{}).expression(column.Cast(sqlapi.AssignmentCast, column.Default))
 		}
 	}
 	for _, check := range t.table.Definition.Checks {

@@ -83,3 +83,11 @@ CREATE TABLE sized (s size, n int, m int GENERATED ALWAYS AS (twice(n)) STORED);
 GRANT USAGE, SELECT ON SEQUENCE s TO PUBLIC; GRANT ALL ON FUNCTION twice(n integer) TO PUBLIC; GRANT ALL ON TYPE public.size TO PUBLIC
 COMMIT; SELECT * FROM sized ORDER BY s
 !REVOKE ALL ON FUNCTION twice(int) FROM PUBLIC
+
+-- The wall clock advances within a transaction, and the time of a statement is the same in all its rows.
+CREATE TABLE logged (n int, started timestamptz DEFAULT statement_timestamp(), seen timestamp DEFAULT clock_timestamp())
+BEGIN; INSERT INTO logged (n) SELECT 1 FROM generate_series(1, 10000)
+INSERT INTO logged VALUES (2, DEFAULT, DEFAULT), (2, statement_timestamp(), clock_timestamp())
+SELECT count(DISTINCT started), bool_and(now() <= started AND started <= seen AND seen < clock_timestamp()) FROM logged
+COMMIT; ALTER TABLE logged ADD added timestamptz NOT NULL DEFAULT clock_timestamp()
+CREATE VIEW recent AS SELECT count(*) FROM logged WHERE added <= clock_timestamp(); TABLE recent
