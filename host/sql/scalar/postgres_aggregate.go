@@ -55,6 +55,9 @@ func init() {
 		"json_object_agg":  {2, "", aggregation.pgJSONObject},
 		"jsonb_object_agg": {2, "", aggregation.pgJSONObject},
 	}
+	for name := range strings.FieldsSeq(regressionAggregates) {
+		pgAggregates[name] = pgAggregate{2, numbers, aggregation.pgRegression}
+	}
 }
 
 // IsPostgresAggregate reports whether PostgreSQL's dialect has an aggregate.
@@ -249,6 +252,58 @@ func (a aggregation) pgSpread(x, count *plan.Expr) *plan.Expr {
 func (a aggregation) pgFiniteOnly(x, result *plan.Expr) *plan.Expr {
 	finite := a.compute("bool_and", a.Function("isfinite", x))
 	return a.pgFailIf(a.Operator("not", finite), a.written.Function+" is not supported for NaN and infinity", result)
+}
+
+const regressionAggregates = "corr covar_pop covar_samp regr_avgx regr_avgy regr_count regr_intercept regr_r2 " +
+	"regr_slope regr_sxx regr_sxy regr_syy"
+
+// pgRegression is one of the regressionAggregates. They take y and then x, and skip a row in which either is null.
+func (a aggregation) pgRegression() *plan.Expr {
+	args := a.written.Args
+	if !pgTypeOf(args[1].Type).coercesTo("float8") {
+		a.rejectPostgresCall(a.written.Function, args)
+	}
+	if a.written.Distinct || slices.ContainsFunc(args, IsRandom) {
+		a.RejectInPostgres(a.written.Function+" of distinct or random values", "select them in a subquery")
+	}
+	y, x := a.pgCoerce(args[0], "float8"), a.pgCoerce(args[1], "float8")
+	restrict(&a.written, plan.And(plan.IsNotNull(y), plan.IsNotNull(x)))
+	if a.written.Function == "regr_count" {
+		return a.compute("count")
+	}
+	squares := a.Operator("+", a.Operator("*", x, x), a.Operator("*", y, y)) // PostgreSQL fails if their sums overflow
+	return a.pgFiniteOnly(squares, a.pgStatistic(a.written.Function, y, x))
+}
+
+// pgStatistic is pgRegression for finite floats that are not null.
+func (a aggregation) pgStatistic(name string, y, x *plan.Expr) *plan.Expr {
+	varies := func(v *plan.Expr) *plan.Expr { return a.Operator(">", a.compute("var_pop", v), plan.Integer(0)) }
+	variances := func() *plan.Expr { return a.Operator("*", a.compute("var_pop", x), a.compute("var_pop", y)) }
+	timesCount := func(v *plan.Expr) *plan.Expr { return a.Operator("*", v, a.compute("count")) }
+	switch name {
+	case "corr":
+		r := a.Operator("/", a.compute("covar_pop", y, x), a.Function("sqrt", variances()))
+		return plan.OnlyIf(plan.And(varies(x), varies(y)), r)
+	case "regr_avgx":
+		return a.compute("avg", x)
+	case "regr_avgy":
+		return a.compute("avg", y)
+	case "regr_sxx":
+		return timesCount(a.compute("var_pop", x))
+	case "regr_syy":
+		return timesCount(a.compute("var_pop", y))
+	case "regr_sxy":
+		return timesCount(a.compute("covar_pop", y, x))
+	case "regr_slope":
+		return plan.OnlyIf(varies(x), a.Operator("/", a.compute("covar_pop", y, x), a.compute("var_pop", x)))
+	case "regr_intercept":
+		return a.Operator("-", a.compute("avg", y), a.Operator("*", a.pgStatistic("regr_slope", y, x), a.compute("avg", x)))
+	case "regr_r2":
+		covariance := a.compute("covar_pop", y, x)
+		r2 := a.Operator("/", a.Operator("*", covariance, covariance), variances())
+		return plan.OnlyIf(varies(x), plan.Case(varies(y), r2, floatLiteral(1, types.F64)))
+	}
+	return a.compute(name, y, x)
 }
 
 // maxPercentiles limits an array of fractions, because each is an aggregate of its own.

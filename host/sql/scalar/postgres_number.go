@@ -50,6 +50,7 @@ func init() {
 		{"log(numeric, numeric)", pgNumericFunction("log")},
 		{"scale(numeric) int4", pgScale},
 		{"min_scale(numeric) int4", pgMinScale},
+		{"trim_scale(numeric)", pgTrimScale},
 		{"width_bucket(T, T, T, int4) int4 for numeric float8", computedOnce(pgWidthBucket)},
 		{"^ pow power(numeric, numeric)", computedOnce(pgWholePower)},
 
@@ -64,6 +65,7 @@ func init() {
 		{"sin(float8) float8", pgFloat("sin")},
 		{"cos(float8) float8", pgFloat("cos")},
 		{"tan(float8) float8", pgFloat("tan")},
+		{"cot(float8) float8", pgCotangent},
 		{"asin(float8) float8", pgFloat("asin")},
 		{"acos(float8) float8", pgFloat("acos")},
 		{"atan(float8) float8", pgFloat("atan")},
@@ -97,6 +99,11 @@ func pgAngle(op string) buildFunc {
 	return func(b *Builder, args []*plan.Expr) *plan.Expr {
 		return b.PostgresFunction(op, args[0], floatLiteral(math.Pi/180, types.F64))
 	}
+}
+
+// pgCotangent divides as IEEE 754 does, because the result for zero is infinite.
+func pgCotangent(b *Builder, args []*plan.Expr) *plan.Expr {
+	return b.Operator("/", floatLiteral(1, types.F64), b.PostgresFunction("tan", args...))
 }
 
 func pgSquareRoot(b *Builder, args []*plan.Expr) *plan.Expr {
@@ -177,6 +184,11 @@ func pgScale(b *Builder, args []*plan.Expr) *plan.Expr {
 
 func pgMinScale(b *Builder, args []*plan.Expr) *plan.Expr {
 	return pgScale(b, []*plan.Expr{b.Function("rtrim", b.plainText(args[0]), plan.String("0"))})
+}
+
+// pgTrimScale needs no computation, because a padded numeric is shown without trailing zeros.
+func pgTrimScale(_ *Builder, args []*plan.Expr) *plan.Expr {
+	return withLogical(args[0], plan.PaddedNumeric)
 }
 
 // pgWidthBucket numbers equal buckets from the first bound to the second, which may be the lower one.

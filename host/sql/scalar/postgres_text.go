@@ -69,6 +69,8 @@ func init() {
 		{"substr substring(bytea, int4, int4) bytea", onHex(pgHexSubstring)},
 		{"encode(bytea, text) text", pgEncode},
 		{"decode(text, text) bytea", pgDecode},
+		{"convert_from(bytea, text) text", inUTF8(pgFromUTF8)},
+		{"convert_to(text, text) bytea", inUTF8(sameAs("encode"))},
 		{"gen_random_uuid() uuid", sameAs("uuid")},
 
 		// Patterns. A third argument of LIKE is its ESCAPE.
@@ -137,8 +139,20 @@ func pgQuoteNullable(b *Builder, args []*plan.Expr) *plan.Expr {
 // numberTemplate matches the templates of to_char that the kernel prints as PostgreSQL does.
 var numberTemplate = regexp.MustCompile(`^(FM)?(S?)([09]+(?:,[09]+)*(?:\.([09]+))?)(S|MI|PR)?$`)
 
+// unitTemplate splits a template of to_char with a currency before its digits, or a percent sign after them.
+var unitTemplate = regexp.MustCompile(`^(FM|fm)?([$€£¥]?)(.*?)(%?)$`)
+
 func pgNumberToChar(b *Builder, args []*plan.Expr) *plan.Expr {
-	x, template := args[0], b.literalText(b.literalArguments(args[1], plan.String("9")))
+	template := b.literalText(b.literalArguments(args[1], plan.String("9")))
+	parts := unitTemplate.FindStringSubmatch(template)
+	if parts == nil || parts[2] == "" && parts[4] == "" || strings.ContainsAny(parts[3], "SMP") {
+		return b.pgDigits(args[0], template)
+	}
+	return b.Operator("||", plan.String(parts[2]), b.pgDigits(args[0], parts[1]+parts[3]), plan.String(parts[4]))
+}
+
+// pgDigits is to_char for a numberTemplate.
+func (b *Builder) pgDigits(x *plan.Expr, template string) *plan.Expr {
 	b.checkSeparators(plan.String(template))
 	template = strings.NewReplacer("G", ",", "D", ".", "fm", "FM").Replace(template)
 	match := numberTemplate.FindStringSubmatch(template)
@@ -181,6 +195,20 @@ func pgHex(b *Builder, args []*plan.Expr) *plan.Expr {
 
 func pgSHA256(b *Builder, args []*plan.Expr) *plan.Expr {
 	return b.SafeCall("hex_decode", b.Function("sha256", args...))
+}
+
+// inUTF8 checks and removes the second argument, which names an encoding.
+func inUTF8(build buildFunc) buildFunc {
+	return func(b *Builder, args []*plan.Expr) *plan.Expr {
+		b.pgOption(args[1], "utf8 utf-8")
+		return build(b, args[:1])
+	}
+}
+
+func pgFromUTF8(b *Builder, args []*plan.Expr) *plan.Expr {
+	return b.let(b.Function("decode", args[0]), func(text *plan.Expr) *plan.Expr {
+		return b.pgFailIf(b.Function("contains", text, plan.String("\x00")), "a text cannot have a zero byte", text)
+	})
 }
 
 func pgEncode(b *Builder, args []*plan.Expr) *plan.Expr {

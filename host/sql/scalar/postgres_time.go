@@ -172,6 +172,11 @@ func (b *Builder) pgPart(name, t *plan.Expr) *plan.Expr {
 		}
 		return b.pgCoerce(b.Operator("//", offset, plan.Integer(divisor)), "numeric")
 	}
+	if strings.EqualFold(name.Text, "julian") && t.Is(types.Date) {
+		const julianDayOf1970 = 2440588
+		days := b.Operator("//", b.SafeCall("sql_epoch", plan.String("second"), t), plan.Integer(86400))
+		return b.pgCoerce(b.Operator("+", days, plan.Integer(julianDayOf1970)), "numeric")
+	}
 	part := sqltime.FindPart([]byte(b.pgOption(name, pgParts[t.Type.Narrowed().Scalar])))
 	if isTimestamp(t) && part != sqltime.Epoch {
 		t = b.pgLocal(t)

@@ -58,3 +58,24 @@ CREATE VIEW quartiles AS SELECT percentile_cont(ARRAY[0.25, 0.5, 1]) WITHIN GROU
 SELECT percentile_cont(ARRAY[0.5]) WITHIN GROUP (ORDER BY n) FROM stays WHERE id < 0
 SELECT pg_typeof(id)::text, pg_typeof(leaves)::text, pg_typeof(n / 2)::text, pg_typeof(ARRAY[id]) = 'int[]'::regtype FROM stays
 !SELECT pg_typeof(id::varchar) FROM stays
+
+-- Statistics of pairs skip a row with a null, and are null without a variance.
+CREATE TABLE points (g int, x int, y numeric(4,1)); INSERT INTO points VALUES (1, 1, 1), (1, 3, 5), (1, 9, NULL), (2, 1, 4), (2, 3, 4), (3, 2, 1), (3, 2, 3), (4, NULL, 1)
+CREATE VIEW fits AS SELECT g, corr(y, x), covar_pop(y, x), covar_samp(y, x), regr_count(y, x), regr_slope(y, x), regr_intercept(y, x), regr_r2(y, x) FROM points GROUP BY g
+SELECT * FROM fits ORDER BY g
+INSERT INTO points VALUES (2, 7, 0.1), (3, 7, 0.3); DELETE FROM points WHERE x = 7; SELECT * FROM fits ORDER BY g
+SELECT regr_avgx(y, x), regr_avgy(y, x), regr_sxx(y, x), regr_sxy(y, x), regr_syy(y, x) FROM points GROUP BY g ORDER BY g
+SELECT regr_slope(y, x) FILTER (WHERE y > 0) OVER (PARTITION BY g) FROM points ORDER BY g
+SELECT corr(x, 'a'::text) FROM points
+
+SELECT to_char(n, 'FM$9,990.00'), to_char(n, '$999.9'), to_char(n, '990.0%'), to_char(n, 'FM€990%') FROM (VALUES (0.0), (-12.5), (1234.5), (NULL)) v(n)
+SELECT convert_from(convert_to('größe', 'UTF8'), 'utf-8'), trim_scale(1.500), cot(0), cot(1), extract(julian FROM date '1969-08-11')
+!SELECT convert_from('\xff', 'UTF8')
+!SELECT convert_to('a', 'LATIN1')
+
+-- A recursion in a subquery
+SELECT * FROM (WITH RECURSIVE r(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM r WHERE n < 3) SELECT n FROM r) s ORDER BY 1
+WITH top AS (SELECT max(x) m FROM points), spine AS (WITH RECURSIVE r(n) AS (SELECT 1 UNION SELECT n + 2 FROM r, top WHERE n < m) TABLE r) SELECT n, count(x) FROM spine LEFT JOIN points ON x = n GROUP BY 1 ORDER BY 1
+WITH RECURSIVE a(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM a WHERE n < 3) SELECT n, (WITH RECURSIVE b(m) AS (SELECT n FROM a UNION SELECT m * 2 FROM b WHERE m < 9) SELECT count(*) FROM b WHERE m > a.n) FROM a ORDER BY 1
+!SELECT (WITH RECURSIVE r(n) AS (SELECT x UNION ALL SELECT n + 1 FROM r WHERE n < 3) SELECT max(n) FROM r) FROM points
+SELECT (WITH RECURSIVE r(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM r WHERE n < 500) SELECT max(n) FROM r) FROM pg_am WHERE amname = 'heap'
