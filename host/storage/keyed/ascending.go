@@ -56,6 +56,7 @@ func (s *Tables) appendUnindexed(t Table, key, value []byte) bool {
 	if recordSize(len(key), len(value)) > largeBytes || !s.aboveHighest(t, key) {
 		return false
 	}
+	s.noteChange(t)
 	r, dst := s.arena.add(tailAscending, flagFresh, key, len(value))
 	copy(dst, value)
 	if r.offset() == 0 {

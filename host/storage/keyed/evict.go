@@ -84,6 +84,8 @@ func (s *Tables) noteChunkSpilled(n uint32) (records int) {
 			s.spill.times[tableOf(runPrefix)].add(run)
 		}
 	}
+	// Likewise, only the first of the ascending keys of a sorted table can change the bounds of what is spilled.
+	var lastSorted []byte
 	s.arena.each(n, func(_ ref, flags byte, key, value []byte) bool {
 		records++
 		if flags&flagDeleted != 0 {
@@ -94,8 +96,17 @@ func (s *Tables) noteChunkSpilled(n uint32) (records int) {
 			run.bytes += int64(len(key) + len(value))
 			return true
 		}
-		s.noteSpilled(key, value)
-		switch tr := &s.traits[tableOf(key)]; {
+		tr := &s.traits[tableOf(key)]
+		if continuesTable(lastSorted, key) {
+			s.spill.entries++
+			s.loadedRangeOf(tableOf(key)).exclude(key)
+		} else {
+			s.noteSpilled(key, value)
+		}
+		if tr.sorted {
+			lastSorted = key
+		}
+		switch {
 		case tr.inKeySet:
 			s.removeSorted(key)
 		case tr.expiring:
@@ -106,6 +117,11 @@ func (s *Tables) noteChunkSpilled(n uint32) (records int) {
 	})
 	endRun()
 	return records
+}
+
+// continuesTable reports whether key is greater than previous, which may be nil, and has its branch and table.
+func continuesTable(previous, key []byte) bool {
+	return bytes.HasPrefix(previous, key[:prefixLen(key)]) && bytes.Compare(previous, key) < 0
 }
 
 // unindex removes all records of some chunks from the index. records is their number.

@@ -4,6 +4,7 @@ package keyed
 
 import (
 	"bytes"
+	"encoding/binary"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -29,5 +30,24 @@ func TestKeyOrderIsAStableSort(t *testing.T) {
 		if got := KeyOrder(data, bounds); !slices.Equal(got, want) {
 			t.Fatalf("seed %d: got %v, want %v", seed, got, want)
 		}
+	}
+}
+
+// A sorted load writes long ascending runs, which alternate between its tables.
+func TestKeyOrderOfAscendingRuns(t *testing.T) {
+	var data []byte
+	bounds := []int{0}
+	var want []uint32
+	for i := range uint32(20_000) {
+		table := byte(i / 300 % 3)
+		data = binary.BigEndian.AppendUint32(append(data, byte(i/7000), table), i%5000*77)
+		bounds = append(bounds, len(data))
+		want = append(want, i)
+	}
+	slices.SortStableFunc(want, func(a, b uint32) int {
+		return bytes.Compare(data[bounds[a]:bounds[a+1]], data[bounds[b]:bounds[b+1]])
+	})
+	if !slices.Equal(KeyOrder(data, bounds), want) {
+		t.Error("the keys are not in stable order")
 	}
 }

@@ -14,6 +14,8 @@ const (
 	maxLeafKeys = 256
 	// Ascending keys fill a leaf up to filledLeafKeys, so that a later insertion need not split it.
 	filledLeafKeys = maxLeafKeys - 16
+	// minInsertionRun is the number of adjacent insertions from which keys count as ascending.
+	minInsertionRun = 8
 	// leafOverhead is the memory of a leaf beside its arrays.
 	leafOverhead     = 88
 	maxPrefetchBytes = 2 << 10
@@ -31,6 +33,8 @@ type keySet struct {
 	// hint is where the last seek or walk ended, and may be out of range. Many searches end there
 	// again, and a binary search misses the CPU cache at almost every step.
 	hint cursor
+	// insertionRun counts the last insertions that have each directly followed the hint.
+	insertionRun int
 }
 
 type leaf struct {
@@ -85,6 +89,18 @@ func (l *leaf) slice(from, to int) *leaf {
 		spans = append(spans, span{start, uint32(len(data))})
 	}
 	return &leaf{data: data, spans: spans}
+}
+
+// cut moves the keys from a position on to a new leaf, which has room for maxLeafKeys of them.
+func (l *leaf) cut(from int) *leaf {
+	size := (len(l.data) - l.garbage) * maxLeafKeys / len(l.spans)
+	next := &leaf{data: make([]byte, 0, size), spans: make([]span, 0, maxLeafKeys)}
+	for pos := from; pos < len(l.spans); pos++ {
+		next.insert(pos-from, l.key(pos))
+	}
+	l.spans = l.spans[:from]
+	l.garbage += len(next.data)
+	return next
 }
 
 func (l *leaf) insert(pos int, key []byte) {
@@ -161,6 +177,24 @@ func (s *keySet) has(key []byte) bool {
 	return bytes.Equal(s.step(&c, false), key)
 }
 
+// tryAppend is a faster insert for a key above all others, for which the last leaf has room. It reports false
+// for any other key. It does not change the memory.
+func (s *keySet) tryAppend(key []byte) bool {
+	if len(s.leaves) == 0 {
+		return false
+	}
+	l := s.leaves[len(s.leaves)-1]
+	count, size := len(l.spans), len(l.data)
+	hasRoom := count < min(filledLeafKeys, cap(l.spans)) && size+len(key) <= cap(l.data)
+	if !hasRoom || count == 0 || bytes.Compare(l.key(count-1), key) >= 0 {
+		return false
+	}
+	s.version++
+	l.spans = append(l.spans, span{uint32(size), uint32(size + len(key))})
+	l.data = append(l.data, key...)
+	return true
+}
+
 // insert adds a key that is not in the set, and returns the change in memory.
 func (s *keySet) insert(key []byte) (grown int64) {
 	s.version++
@@ -169,17 +203,20 @@ func (s *keySet) insert(key []byte) (grown int64) {
 		grown = leafOverhead
 	}
 	c := s.end()
-	switch last := s.leaves[c.leaf]; {
-	case c.pos > 0 && bytes.Compare(last.key(c.pos-1), key) > 0:
-		c = s.seek(key)
-	case c.pos >= filledLeafKeys:
-		size := (len(last.data) - last.garbage) * maxLeafKeys / c.pos
-		next := &leaf{data: make([]byte, 0, size), spans: make([]span, 0, maxLeafKeys)}
-		s.insertLeaf(c.leaf+1, next)
-		c = cursor{leaf: c.leaf + 1}
-		grown = next.memory()
+	ascending := c.pos == 0 || bytes.Compare(s.leaves[c.leaf].key(c.pos-1), key) < 0
+	if !ascending {
+		c, ascending = s.seekInsertion(key)
 	}
+
+	// Ascending keys continue in a new leaf. Halving the full one would copy each of them twice.
 	l := s.leaves[c.leaf]
+	if ascending && len(l.spans) >= filledLeafKeys && c.pos >= len(l.spans)/2 {
+		l = l.cut(c.pos)
+		s.insertLeaf(c.leaf+1, l)
+		c = cursor{leaf: c.leaf + 1}
+		grown = l.memory()
+		s.insertionRun = 0
+	}
 	grown -= l.memory()
 	l.insert(c.pos, key)
 	if c.pos == 0 {
@@ -194,6 +231,20 @@ func (s *keySet) insert(key []byte) (grown int64) {
 	return grown + l.memory()
 }
 
+// seekInsertion is seek for a new key. It also reports whether that continues a run of ascending keys, as in
+// a sorted load into a table that has some entries already.
+func (s *keySet) seekInsertion(key []byte) (_ cursor, ascending bool) {
+	following := cursor{s.hint.leaf, s.hint.pos + 1}
+	if s.insertionRun > 0 && s.isPosition(following, key) { // seek would test the hint itself first
+		s.hint = following
+	} else if c := s.seek(key); c != following {
+		s.insertionRun = 0
+		return c, false
+	}
+	s.insertionRun++
+	return following, s.insertionRun >= minInsertionRun
+}
+
 func (s *keySet) insertLeaf(at int, l *leaf) {
 	s.leaves = slices.Insert(s.leaves, at, l)
 	s.firstWords = slices.Insert(s.firstWords, at, l.firstWord())
@@ -205,26 +256,33 @@ func (s *keySet) remove(key []byte) (grown int64) {
 	c := s.seek(key)
 	l := s.leaves[c.leaf]
 	grown = -l.memory()
+	l.spans = deleteAt(l.spans, c.pos)
+	l.garbage += len(key)
+	// A leaf that loses its first keys will probably lose the others too, so it is copied later.
+	maxGarbage := len(l.data) / 2
 	if c.pos == 0 {
-		l.spans = l.spans[1:]
 		s.firstWords[c.leaf] = l.firstWord()
-	} else {
-		l.spans = slices.Delete(l.spans, c.pos, c.pos+1)
+		maxGarbage = len(l.data) / 8 * 7
 	}
-	switch l.garbage += len(key); {
+	switch {
 	case len(l.spans) == 0 && len(s.leaves) > 1:
-		if c.leaf == 0 {
-			s.leaves[0], s.leaves = nil, s.leaves[1:]
-			s.firstWords = s.firstWords[1:]
-		} else {
-			s.leaves = slices.Delete(s.leaves, c.leaf, c.leaf+1)
-			s.firstWords = slices.Delete(s.firstWords, c.leaf, c.leaf+1)
-		}
+		s.leaves, s.firstWords = deleteAt(s.leaves, c.leaf), deleteAt(s.firstWords, c.leaf)
 		return grown
-	case l.garbage > 256 && 2*l.garbage > len(l.data):
+	case l.garbage > max(maxGarbage, 256):
 		*l = *l.slice(0, len(l.spans))
 	}
 	return grown + l.memory()
+}
+
+// deleteAt removes an element. Near the start, it moves those before it instead of those after it. Spilling
+// removes ascending keys, which would otherwise take quadratic time.
+func deleteAt[T any](s []T, i int) []T {
+	if i > len(s)/8 {
+		return slices.Delete(s, i, i+1)
+	}
+	copy(s[1:], s[:i])
+	clear(s[:1])
+	return s[1:]
 }
 
 // walk calls visit for the keys in [from, to) until it returns false, and reports whether it never

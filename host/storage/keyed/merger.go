@@ -12,7 +12,7 @@ import (
 const (
 	// A Merger is divided into mergePartitions once it has maxSampleBytes of records.
 	mergePartitions = 512
-	maxSampleBytes  = 1 << 20
+	maxSampleBytes  = 2 << 20
 	// The chunks of a partition double in size between these bounds.
 	minPartitionChunk, maxPartitionChunk = 2 << 10, 16 << 10
 )

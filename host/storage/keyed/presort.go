@@ -91,8 +91,11 @@ func (s *Tables) presortChunk(c listedChunk) bool {
 	p := &s.presorting
 	p.visited[c.born] = true
 	s.arena.each(c.number, func(_ ref, flags byte, key, _ []byte) bool {
-		if flags&flagDeleted == 0 && tableOf(key) == p.table && !s.setOf(key).has(key) {
-			s.setBytes += s.setOf(key).insert(key)
+		if flags&flagDeleted != 0 || tableOf(key) != p.table {
+			return true
+		}
+		if set := s.setOf(key); !set.tryAppend(key) && !set.has(key) {
+			s.setBytes += set.insert(key)
 		}
 		return true
 	})
@@ -109,7 +112,8 @@ func (s *Tables) removeSorted(key []byte) {
 // ExpectScans keeps an empty table sorted from the start. Its first Scan would otherwise search the records
 // of all tables.
 func (s *Tables) ExpectScans(t Table) {
-	if s.counts[t] == 0 && s.traits[t].sorted {
+	if tr := &s.traits[t]; s.counts[t] == 0 && tr.sorted && !tr.inKeySet {
+		tr.set = uint8(expectedScansSet)
 		s.beginKeySet(t)
 	}
 }

@@ -11,10 +11,14 @@ const uncachedBatch = 700
 
 // readUncached is ReadRange to the end of a table. It leaves the spilled entries on disk.
 func (s *Tables) readUncached(b Branch, t Table, from []byte, yield func(subkey, value []byte) bool) {
-	s.sortKeys(t)
 	s.scans++ // so that no scan by yield evicts anything
 	defer func() { s.scans-- }()
 	lo, hi := append(appendPrefix(nil, b, t), from...), appendPrefix(nil, b, t+1)
+	if s.isMerged(t) {
+		s.readMerged(lo, hi, yield)
+		return
+	}
+	s.sortKeys(t)
 	prefix, set := prefixLen(lo), s.setOf(lo)
 
 	// An entry or tombstone in memory overrides the Log.
@@ -48,6 +52,7 @@ func (s *Tables) readUncached(b Branch, t Table, from []byte, yield func(subkey,
 	for more := true; more && bytes.Compare(lo, hi) < 0; {
 		var reached []byte
 		buffer, reached = s.appendStored(buffer[:0], lo, hi)
+		s.warmSlots(buffer)
 		records = buffer
 		more = s.err == nil && set.walk(lo, reached, false, func(key []byte) ([]byte, bool) {
 			return key, visitStored(key) && visit(key, nil)
@@ -57,8 +62,34 @@ func (s *Tables) readUncached(b Branch, t Table, from []byte, yield func(subkey,
 	}
 }
 
+// readMerged is readUncached for a table that isMerged. It needs no lookups, because memory overrides nothing.
+func (s *Tables) readMerged(lo, hi []byte, yield func(subkey, value []byte) bool) {
+	prefix := prefixLen(lo)
+	buffer := make([]byte, 0, chunkBytes)
+	for bytes.Compare(lo, hi) < 0 {
+		buffer, lo = s.appendStored(buffer[:0], lo, hi)
+		for records := buffer; len(records) > 0; {
+			key, value, size := splitRecord(records)
+			if s.err != nil || !yield(key[prefix:], value) {
+				return
+			}
+			records = records[size:]
+		}
+	}
+}
+
+// warmSlots loads the slots of the index for some records into the CPU cache.
+func (s *Tables) warmSlots(records []byte) {
+	for len(records) > 0 {
+		key, _, size := splitRecord(records)
+		s.hints = append(s.hints, hashKey(key))
+		records = records[size:]
+	}
+	s.sink = s.index.warm(s.hints)
+	s.hints = s.hints[:0]
+}
+
 // appendStored appends the first entries that the Log has in [lo, hi) as records, and returns where they end.
-// It also loads their slots of the index into the CPU cache.
 func (s *Tables) appendStored(records, lo, hi []byte) (_, reached []byte) {
 	reached = hi
 	n := 0
@@ -69,10 +100,7 @@ func (s *Tables) appendStored(records, lo, hi []byte) (_, reached []byte) {
 		}
 		n++
 		records = append(appendHead(records, 0, key, len(value)), value...)
-		s.hints = append(s.hints, hashKey(key))
 		return true
 	}))
-	s.sink = s.index.warm(s.hints)
-	s.hints = s.hints[:0]
 	return records, reached
 }

@@ -157,8 +157,15 @@ func sortItems(items, scratch []mergeItem) {
 		return
 	}
 	const spareBits = 6 // the values of a byte are seldom uniform
+	const minMeanRun = 32
 	lowest := 56
-	for lowest > 0 && bits.OnesCount64(differ>>lowest) < bits.Len(uint(len(items)))+spareBits {
+	wantedBits := bits.Len(uint(len(items))) + spareBits
+	if descents*minMeanRun <= uint64(len(items)) {
+		// The items are long ascending runs, as from a sorted load. Dividing them by branch or table
+		// often leaves parts that are in order.
+		wantedBits = 1
+	}
+	for lowest > 0 && bits.OnesCount64(differ>>lowest) < wantedBits {
 		lowest -= 8
 	}
 	radixSort(items, scratch, differ>>lowest<<lowest)

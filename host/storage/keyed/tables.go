@@ -31,12 +31,15 @@ type Config struct {
 // traits describes how the entries of a table are kept.
 type traits struct {
 	defined   bool
-	sorted    bool // it can be scanned in order
-	inKeySet  bool // its keys in memory are in a keySet; see sortKeys
+	sorted    bool  // it can be scanned in order
+	inKeySet  bool  // its keys in memory are in a keySet; see sortKeys
+	set       uint8 // the index of that keySet in groupSets
 	expiring  bool
 	minValue  uint8 // validates stored entries
 	minSubkey uint8
 	cutoff    int64 // of the last call of Expire
+	// lastDelta is the number of the delta that has or gets the table's last change, unless that is postponed.
+	lastDelta uint64
 }
 
 // Tables implements State, and commits its changes to a Log. It is not safe for concurrent use.
@@ -68,6 +71,8 @@ type Tables struct {
 	// evictions counts the calls of evict that have spilled something.
 	evictions uint64
 	postponed bool // see Postponed
+	// lastPostponedDelta is the number of the last delta that may have postponed changes.
+	lastPostponedDelta uint64
 
 	key, subkey []byte // scratch
 	bounds      []byte // stack of the bounds of running scans
@@ -103,7 +108,7 @@ func Load(c Config) (*Tables, error) {
 	s.traits[tableTouched] = traits{defined: true, minValue: 16}
 	s.traits[tableSchema] = traits{defined: true}
 	for q := range s.queues {
-		s.traits[tableTimers+Table(q)] = traits{defined: true, sorted: true, inKeySet: true, minSubkey: 16}
+		s.traits[tableTimers+Table(q)] = traits{defined: true, sorted: true, inKeySet: true, set: uint8(1 + q), minSubkey: 16}
 		for g := c.Lane; g < Groups; g += c.Lanes {
 			s.queues[q].invalidate(uint8(g))
 		}
@@ -144,7 +149,11 @@ func (s *Tables) memory() int64 {
 	return s.arena.bytes + int64(8*s.index.slots) + s.setBytes + s.spill.memory()
 }
 
-type groupSets [1 + queueCount]keySet
+// groupSets has the sorted keys of a key group. Most tables share the first set. Each queue of timers has
+// its own, and the tables of ExpectScans have the last. That way, each set is changed mostly at its ends.
+type groupSets [expectedScansSet + 1]keySet
+
+const expectedScansSet = 1 + queueCount
 
 // setsOf returns the sorted sets of a key group. They are made on demand, because small views use few groups.
 func (s *Tables) setsOf(group uint8) *groupSets {
@@ -154,14 +163,8 @@ func (s *Tables) setsOf(group uint8) *groupSets {
 	return s.sets[group]
 }
 
-// setOf returns the set for a key or prefix of a sorted table. Each queue has its own, so that it is
-// changed mostly at its two ends.
-func (s *Tables) setOf(key []byte) *keySet {
-	if t := tableOf(key); t >= tableTimers && t <= tableIdle {
-		return &s.setsOf(key[0])[1+t-tableTimers]
-	}
-	return &s.setsOf(key[0])[0]
-}
+// setOf returns the set for a key or prefix of a sorted table.
+func (s *Tables) setOf(key []byte) *keySet { return &s.setsOf(key[0])[s.traits[tableOf(key)].set] }
 
 // place is the result of a lookup. It is valid until the index changes.
 type place struct {
@@ -227,6 +230,7 @@ func (s *Tables) editInPlace(p *place, t Table) bool {
 }
 
 func (s *Tables) editRecord(r ref, size int, t Table) bool {
+	s.noteChange(t)
 	if s.arena.isDirty(r) {
 		return true
 	}
@@ -235,6 +239,16 @@ func (s *Tables) editRecord(r ref, size int, t Table) bool {
 	}
 	s.arena.rewrite(r, size)
 	return true
+}
+
+// noteChange must be called for each change of an entry of table t; see isMerged.
+func (s *Tables) noteChange(t Table) { s.traits[t].lastDelta = s.deltas + 1 }
+
+// isMerged reports whether the Log can return all entries of a table as they are now. It can once it has
+// merged the delta with the table's last change. A postponed change may be in any delta up to
+// lastPostponedDelta, so all of those must be merged too.
+func (s *Tables) isMerged(t Table) bool {
+	return !s.postponed && max(s.traits[t].lastDelta, s.lastPostponedDelta) <= s.merged()
 }
 
 // write returns the value at p for modification. It has the given size, and unspecified content unless
@@ -247,6 +261,7 @@ func (s *Tables) write(p *place, t Table, size int) []byte {
 	if !tr.defined || size < int(tr.minValue) {
 		panic(fmt.Sprintf("keyed: a value of %d bytes does not fit the layout of table %d", size, t))
 	}
+	s.noteChange(t)
 	r, value := s.arena.add(tailFor(p.key, size), s.freshFlag(p), p.key, size)
 	if p.ref != 0 {
 		s.arena.kill(p.ref)
@@ -265,6 +280,7 @@ func (s *Tables) write(p *place, t Table, size int) []byte {
 
 // remove deletes the entry at p, which must exist. It may be a spilled one that was not loaded.
 func (s *Tables) remove(p *place, t Table) {
+	s.noteChange(t)
 	s.counts[t]--
 	s.bytes -= int64(len(p.key) + len(p.value))
 	fresh := s.freshFlag(p)
@@ -402,6 +418,9 @@ func (s *Tables) Commit(done func(error)) bool {
 		s.spill.unrequested += int64(len(delta))
 	}
 	s.arena.dirty = append(s.arena.dirty, withheld...)
+	if s.postponed {
+		s.lastPostponedDelta = s.deltas
+	}
 	s.postponed = len(withheld) > 0
 	s.reclaim(reclaimLimit(len(delta)))
 	if log != nil {
