@@ -70,6 +70,9 @@ type Feed struct {
 	steppedIn epoch.Number
 	// sentRows counts the stored rows that this Feed has sent.
 	sentRows int
+	// buffered has the rows that addStored has yet to decode, and bufferedBytes their memory.
+	buffered      [][]byte
+	bufferedBytes []byte
 }
 
 // feedBranch has the range of each reader in one branch. complete means that they all have all keys.
@@ -104,6 +107,12 @@ const (
 	feedStepRows    = 2048
 	maxFeedStepRows = 16 << 10
 	feedStepBytes   = 1 << 20
+)
+
+// These keep Feed.buffered within the CPU cache.
+const (
+	maxBufferedRows     = 64
+	maxBufferedRowBytes = 256
 )
 
 func hasReaders(plan *model.Relational) bool { return plan.Feed != nil && len(plan.Feed.Readers) > 0 }
@@ -356,7 +365,7 @@ func (f *Feed) moveRange(s *stateful.Step, source Source, b keyed.Branch, i int,
 				*cursor, done = bytes.Clone(key), false
 				return false
 			}
-			f.stored.Add(s, b, s.Now.NS(), sign*weight, row.Head, row.Tail, f.addresses[i])
+			f.addStored(s, b, sign*weight, row, f.addresses[i])
 			budget.rows--
 			budget.bytes -= len(row.Head) + len(row.Tail)
 			if budget.bytes <= 0 || s.ShouldYield() {
@@ -371,10 +380,33 @@ func (f *Feed) moveRange(s *stateful.Step, source Source, b keyed.Branch, i int,
 	} else {
 		s.State.Scan(b, 0, *cursor, end, false, send)
 	}
+	f.flushBuffered(s, b, f.addresses[i])
 	if done {
 		*r = keyRange{open: !retired}
 	}
 	return done
+}
+
+// addStored adds a row of a backfill or retraction to f.stored. Most rows are short, and have one copy and
+// no tail. Those wait in f.buffered, because decoding many at once is faster.
+func (f *Feed) addStored(s *stateful.Step, b keyed.Branch, weight int64, row Row, address []byte) {
+	if weight != 1 || len(row.Tail) > 0 || len(row.Head) == 0 || len(row.Head) > maxBufferedRowBytes {
+		f.flushBuffered(s, b, address)
+		f.stored.Add(s, b, s.Now.NS(), weight, row.Head, row.Tail, address)
+		return
+	}
+	start := len(f.bufferedBytes)
+	f.bufferedBytes = append(f.bufferedBytes, row.Head...)
+	f.buffered = append(f.buffered, f.bufferedBytes[start:])
+	if len(f.buffered) == maxBufferedRows {
+		f.flushBuffered(s, b, address)
+	}
+}
+
+// flushBuffered moves f.buffered to f.stored. It must be called before the branch or the address changes.
+func (f *Feed) flushBuffered(s *stateful.Step, b keyed.Branch, address []byte) {
+	f.stored.AddRows(s, b, s.Now.NS(), f.buffered, nil, address)
+	f.buffered, f.bufferedBytes = f.buffered[:0], f.bufferedBytes[:0]
 }
 
 // restoreEventTimes stamps stored rows with the latest event time that their columns allow.

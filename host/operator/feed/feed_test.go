@@ -4,8 +4,11 @@ package feed
 
 import (
 	"encoding/binary"
+	"fmt"
 	"maps"
 	"math/rand/v2"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/apache/arrow-go/v18/arrow/array"
@@ -143,4 +146,78 @@ func TestFeedReadersGetStoredRows(t *testing.T) {
 			}
 		}
 	}
+}
+
+// listedRows is a Source whose keys are indexes into it.
+type listedRows []Row
+
+func (listedRows) Feed() *Feed { return nil }
+
+func (l listedRows) FeedRow(_ *stateful.Step, _ keyed.Branch, key, _ []byte) Row {
+	return l[binary.BigEndian.Uint16(key)]
+}
+
+// A backfill decodes some rows together and others alone. All must keep their values and their order.
+func TestBackfillKeepsRowsOfEveryForm(t *testing.T) {
+	w := nodetest.New(t, "CREATE SCHEMA s (n I64)", 1)
+	defer w.Close()
+	for seed := range soak.Seeds(4, 200) {
+		state, err := keyed.Load(keyed.Config{Layouts: make([]keyed.Layout, tableFeed+1)})
+		require.NoError(t, err)
+		r := rand.New(rand.NewPCG(seed, 1))
+		headType := types.Of([]types.Scalar{types.I64, types.String}[seed%2])
+		var source listedRows
+		var want []string
+		for i := range uint16(5000) {
+			row, text := randomRow(r, headType)
+			source, want = append(source, row), append(want, text)
+			state.Put(state.Open(nil), 0, binary.BigEndian.AppendUint16(nil, i), nil)
+		}
+
+		f := New(&model.Relational{Feed: &model.ViewFeed{
+			Columns:  []types.Field{{Type: headType}, {Type: types.Of(types.I64)}},
+			Weighted: true, Readers: []model.FeedReader{{Serial: 7}},
+		}}, 1)
+		step := stateful.Step{State: state, Bench: w.Benches[0]}
+		for f.load(&step); f.hasUnfinished(); {
+			f.advance(&step, source)
+			require.NoError(t, step.Err)
+		}
+		var got []string
+		for _, result := range step.Results {
+			c := result.Columns[expr.RecordInput]
+			for row := range result.Rows {
+				got = append(got, fmt.Sprintln(c[0].ValueStr(row), c[1].ValueStr(row), c[2].ValueStr(row), c[3].ValueStr(row)))
+			}
+			for _, column := range c {
+				column.Release()
+			}
+		}
+		if !slices.Equal(got, want) {
+			t.Fatalf("seed %d: the %d rows of the backfill differ from the %d stored ones", seed, len(got), len(want))
+		}
+	}
+}
+
+// randomRow returns a row with one column in its head and one in its tail, and the line that reader 7 should get.
+// Most rows have one copy and no tail.
+func randomRow(r *rand.Rand, headType types.Type) (row Row, text string) {
+	number := r.Int64()
+	var head, tail any = number, array.NullValueStr
+	row = Row{Head: binary.LittleEndian.AppendUint64([]byte{0}, uint64(number)), Copies: 1}
+	if headType.Scalar == types.String {
+		value := strings.Repeat("x", r.IntN(300))
+		head, row.Head = value, append(binary.AppendUvarint([]byte{0}, uint64(len(value))), value...)
+	}
+	switch r.IntN(400) {
+	case 0:
+		row.Copies = 3
+	case 1:
+		tail, row.Tail = number, binary.LittleEndian.AppendUint64([]byte{0}, uint64(number))
+	case 2:
+		head, row.Head = array.NullValueStr, []byte{1}
+	case 3:
+		head, row.Head = array.NullValueStr, nil
+	}
+	return row, fmt.Sprintln(head, tail, -7, row.Copies)
 }

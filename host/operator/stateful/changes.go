@@ -82,6 +82,39 @@ func (o *ChangeOutput) Add(s *Step, b keyed.Branch, eventTime, weight int64, par
 	o.endRows(s, size)
 }
 
+// AddRows is Add for rows of weight 1 that differ only in their first part. rows has that part, which must
+// not be empty, and others the further parts. The caller must bound the size of the rows.
+func (o *ChangeOutput) AddRows(s *Step, b keyed.Branch, eventTime int64, rows [][]byte, others ...[]byte) {
+	for len(rows) > 0 && s.Err == nil {
+		n := min(len(rows), outputRows-len(o.times))
+		if s.routeGrowth > 0 { // the result may have to end after any row
+			n = 1
+		}
+		s.Err = o.decoders[0].AppendRows(rows[:n])
+		size := o.decoders[0].Bytes()
+		for i, part := range others {
+			d := o.decoders[1+i]
+			s.Err = cmp.Or(s.Err, d.AppendCopies(part, n))
+			size += d.Bytes()
+		}
+		if s.Err != nil {
+			return
+		}
+		o.selectBranch(s, b)
+		o.times = appendCopies(o.times, eventTime, n)
+		o.weights = appendCopies(o.weights, 1, n)
+		o.endRows(s, size)
+		rows = rows[n:]
+	}
+}
+
+func appendCopies(values []int64, value int64, n int) []int64 {
+	for range n {
+		values = append(values, value)
+	}
+	return values
+}
+
 // InputRow is a result of which one part is a row of the input, and the other a row of rowcodec.
 type InputRow struct {
 	Row               uint32
@@ -146,10 +179,8 @@ func (o *ChangeOutput) AddSelected(
 		if s.Err != nil {
 			return
 		}
-		for range n {
-			o.times = append(o.times, eventTime)
-			o.weights = append(o.weights, 1)
-		}
+		o.times = appendCopies(o.times, eventTime, n)
+		o.weights = appendCopies(o.weights, 1, n)
 		o.endRows(s, size)
 		rows = rows[n:]
 	}

@@ -73,14 +73,14 @@ func Unpack(dst []int64, src []byte, n int) (_ []int64, rest []byte, err error) 
 	}
 	dst = slices.Grow(dst, n)[:len(dst)+n]
 	values, mask := dst[len(dst)-n:], uint64(1)<<(8*width)-1
-	for i := range values {
-		var word [8]byte
-		if at := i * width; at+8 <= len(src) {
-			word = [8]byte(src[at : at+8])
-		} else {
-			copy(word[:], src[at:])
+	if width == 0 {
+		for i := range values {
+			values[i] = low
 		}
-		values[i] = low + int64(binary.LittleEndian.Uint64(word[:])&mask)
+		return dst, src, nil
+	}
+	for i := range values {
+		values[i] = low + int64(loadPadded(src[i*width:])&mask)
 	}
 	return dst, src[n*width:], nil
 }

@@ -78,6 +78,30 @@ func TestBlocksAndCopiesEqualRows(t *testing.T) {
 	}
 }
 
+func TestManyRowsDecodeLikeEach(t *testing.T) {
+	for _, column := range sampleColumns(t) {
+		var e Encoder
+		e.Reset([]arrow.Array{column, column})
+		kinds := []arrow.DataType{column.DataType(), column.DataType()}
+		each, many := NewDecoder(kinds), NewDecoder(kinds)
+		var rows [][]byte
+		for i := range column.Len() {
+			rows = append(rows, e.AppendRow(nil, i))
+			err := errors.Join(many.AppendRows(rows), many.AppendCopies(rows[i], i))
+			for _, row := range slices.Concat(rows, slices.Repeat(rows[i:], i)) {
+				_, _ = each.Append(row)
+			}
+			if err != nil || many.Bytes() != each.Bytes() {
+				t.Fatalf("%v: got %d bytes and %v, want %d", column, many.Bytes(), err, each.Bytes())
+			}
+		}
+		want := fmt.Sprint(each.Len(), each.Finish(memory.DefaultAllocator))
+		if got := fmt.Sprint(many.Len(), many.Finish(memory.DefaultAllocator)); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}
+
 func TestStoredFormatOfBlocks(t *testing.T) {
 	var e Encoder
 	e.Reset([]arrow.Array{

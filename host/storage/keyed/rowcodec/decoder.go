@@ -31,6 +31,8 @@ const keepBytes = 1 << 20
 type Decoder struct {
 	columns     []column
 	rows, bytes int
+	// fixedBytes is the size of a row without nulls if all columns are numbers, and otherwise 0.
+	fixedBytes int
 }
 
 // column collects the values of one column, or of the elements of a list.
@@ -52,8 +54,13 @@ type column struct {
 // NewDecoder returns a decoder for rows of the given column types.
 func NewDecoder(types []arrow.DataType) *Decoder {
 	d := &Decoder{columns: make([]column, len(types))}
+	d.fixedBytes = (len(types) + 7) / 8
 	for i, t := range types {
 		d.columns[i] = columnOf(t)
+		d.fixedBytes += d.columns[i].width
+	}
+	if slices.ContainsFunc(d.columns, func(c column) bool { return c.class > float }) {
+		d.fixedBytes = 0
 	}
 	return d
 }
@@ -212,6 +219,10 @@ func (d *Decoder) AppendCopies(row []byte, n int) error {
 			c.appendZeros(n)
 		}
 		d.rows += n
+		return nil
+	}
+	if d.isFixed(row) {
+		d.appendFixedCopies(row, n)
 		return nil
 	}
 	for range n {

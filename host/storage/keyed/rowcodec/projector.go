@@ -117,6 +117,12 @@ func (p *Projector) decodeColumn(c *column, index int) error {
 			c.values = binary.LittleEndian.AppendUint64(c.values, binary.LittleEndian.Uint64(data[r.next:]))
 			c.length++
 			r.next += 8
+		case c.class == text && r.next < r.end && int(data[r.next]) < min(r.end-r.next, 0x80) && len(c.values) < keepBytes:
+			end := r.next + 1 + int(data[r.next])
+			c.values = append(c.values, data[r.next+1:end]...)
+			c.offsets = append(c.offsets, int32(len(c.values)))
+			c.length++
+			r.next = end
 		default:
 			rest, err := c.decode(data[r.next:r.end], 1)
 			if err != nil {
