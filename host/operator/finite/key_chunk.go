@@ -25,11 +25,12 @@ import (
 //	a number of up to 64 bits  its bits, with one form for 0 and for NaN
 //	a decimal                  its two halves
 //	an interval                its length in days and nanoseconds
-//	a text of up to 15 bytes   its bytes, padded, and its length
+//	a short text               its bytes, padded, and its length
 //	a longer text              its hash, and its length with longMark     its bytes
 //	a nested value             like the text that is its key in rowcodec
 //	null                       nullWord in each
 //
+// A text is short if it fits the words of its column. Those are two, for 15 bytes, unless textWidth chooses more.
 // A 64-bit integer may equal nullWord. Its tail then has the index of its column.
 type keyChunk struct {
 	columns []keyColumn
@@ -60,9 +61,11 @@ const (
 	chunkRows = 256
 	// nullWord is no decimal's high half, no length of a text, and no number of nanoseconds in a day. As a
 	// float, it is a NaN other than the one in keys.
-	nullWord       = 0x7ff5_9e37_79b9_7f4a
-	maxInlineBytes = 15
-	longMark       = 0xff << 56
+	nullWord = 0x7ff5_9e37_79b9_7f4a
+	longMark = 0xff << 56
+	// These bound the words of a text. The greatest width fits a UUID.
+	minTextWidth = 2
+	maxTextWidth = 5
 	// maxPooledBytes is the largest buffer that an unused chunk keeps.
 	maxPooledBytes = 64 << 10
 )
@@ -72,17 +75,49 @@ var hashSeed = rand.Uint64()
 
 var keyChunks = sync.Pool{New: func() any { return new(keyChunk) }}
 
-// newKeyChunk returns a chunk without rows. The caller releases it.
-func newKeyChunk(keys []arrow.Array) *keyChunk {
+// keyWidths chooses the number of words for each column of the keys, from their first rows.
+func keyWidths(keys []arrow.Array) []int {
+	widths := make([]int, len(keys))
+	for i, column := range keys {
+		fixed, isFixed := column.DataType().(arrow.FixedWidthDataType)
+		switch {
+		case isFixed && fixed.BitWidth() <= 64:
+			widths[i] = 1
+		case arrow.IsBinaryLike(column.DataType().ID()) && column.Len() > 0:
+			offsets, _ := textsOf(column.Data())
+			widths[i] = textWidth(offsets[:min(len(offsets), chunkRows+1)])
+		default:
+			widths[i] = 2
+		}
+	}
+	return widths
+}
+
+// textWidth returns the least number of words that fit seven in eight of some texts, or minTextWidth if
+// those are too long. Looking up a text with a tail takes two more cache misses.
+func textWidth(offsets []int32) int {
+	texts := len(offsets) - 1
+	for width := minTextWidth; width <= maxTextWidth; width++ {
+		fitting := 0
+		for i := range texts {
+			if int(offsets[i+1]-offsets[i]) < 8*width {
+				fitting++
+			}
+		}
+		if 8*fitting >= 7*texts {
+			return width
+		}
+	}
+	return minTextWidth
+}
+
+// newKeyChunk returns a chunk without rows, whose columns have some widths. The caller releases it.
+func newKeyChunk(keys []arrow.Array, widths []int) *keyChunk {
 	c := keyChunks.Get().(*keyChunk)
 	c.width = 0
-	for _, column := range keys {
-		width := 2
-		if t, ok := column.DataType().(arrow.FixedWidthDataType); ok && t.BitWidth() <= 64 {
-			width = 1
-		}
-		c.columns = append(c.columns, keyColumn{Array: column, word: c.width, width: width})
-		c.width += width
+	for i, column := range keys {
+		c.columns = append(c.columns, keyColumn{Array: column, word: c.width, width: widths[i]})
+		c.width += widths[i]
 	}
 	return c
 }
@@ -135,7 +170,7 @@ func (c *keyChunk) collectTails(first, n int) {
 			}
 			last := c.words[row*c.width+column.word+column.width-1]
 			switch {
-			case column.width == 2 && last >= longMark:
+			case column.width > 1 && last >= longMark:
 				c.tails = append(c.tails, column.texts[column.offsets[row]:column.offsets[row+1]]...)
 			case column.width == 1 && last == nullWord && column.IsValid(first+row):
 				c.tails = binary.AppendUvarint(c.tails, uint64(i))
@@ -239,33 +274,37 @@ func (c *keyColumn) encodeNested(first, n int) {
 }
 
 func (c *keyColumn) convertTexts(dst []uint64, stride int) {
-	texts, from := c.texts, int(c.offsets[0])
+	texts, from, width := c.texts, int(c.offsets[0]), c.width
+	var padded [8 * maxTextWidth]byte
 	for row, end := range c.offsets[1:] {
-		size := uint(int(end) - from)
-		var low, high uint64
-		switch {
-		case size > maxInlineBytes:
-			low, high = xxh3.HashSeed(texts[from:end], hashSeed), longMark|uint64(size)
-			c.hasTails = true
-		case from+16 <= len(texts):
-			value := texts[from : from+16]
-			low = binary.LittleEndian.Uint64(value) & inlineMasks[size][0]
-			high = binary.LittleEndian.Uint64(value[8:])&inlineMasks[size][1] | uint64(size)<<56
-		default:
-			var value [16]byte
-			copy(value[:], texts[from:end])
-			low = binary.LittleEndian.Uint64(value[:])
-			high = binary.LittleEndian.Uint64(value[8:]) | uint64(size)<<56
-		}
-		dst[row*stride], dst[row*stride+1] = low, high
+		words, text, size := dst[row*stride:][:width], texts[from:], int(end)-from
 		from = int(end)
+		if size >= 8*width {
+			fill(words, longMark|uint64(size))
+			words[0] = xxh3.HashSeed(text[:size], hashSeed)
+			c.hasTails = true
+			continue
+		}
+
+		// Whole words are read, and the bytes of the following texts are masked.
+		if len(text) < len(padded) {
+			copy(padded[:], text)
+			text = padded[:]
+		}
+		value, masks := (*[len(padded)]byte)(text), &textMasks[size]
+		for i := range words {
+			words[i] = binary.LittleEndian.Uint64(value[8*i:]) & masks[i]
+		}
+		words[width-1] |= uint64(size) << 56
 	}
 }
 
-// inlineMasks selects the bytes of a text of each length from two words.
-var inlineMasks = func() (masks [maxInlineBytes + 1][2]uint64) {
-	for size := range uint(len(masks)) {
-		masks[size] = [2]uint64{1<<(8*size) - 1, 1<<(8*(max(size, 8)-8)) - 1}
+// textMasks selects the bytes of a text of each length from its words.
+var textMasks = func() (masks [8 * maxTextWidth][maxTextWidth]uint64) {
+	for size := range masks {
+		for i := range size {
+			masks[size][i/8] |= 0xff << (8 * (i % 8))
+		}
 	}
 	return masks
 }()
@@ -274,7 +313,7 @@ func (c *keyColumn) markNulls(dst []uint64, stride, first, n int) {
 	validity, offset := c.NullBitmapBytes(), c.Data().Offset()+first
 	for row := range n {
 		if bitutil.BitIsNotSet(validity, offset+row) {
-			dst[row*stride], dst[row*stride+c.width-1] = nullWord, nullWord
+			fill(dst[row*stride:][:c.width], nullWord)
 		}
 	}
 }

@@ -37,6 +37,8 @@ type KeyTable struct {
 	// words has width words for each key. See keyChunk for words and tails.
 	words []uint64
 	width int
+	// widths divides those among the columns. The first Insert chooses it.
+	widths []int
 	// nested means that a column of the keys has a nested type.
 	nested bool
 	// tailEnds has the end of each key's tail in tails. It omits the keys after the last one with a tail.
@@ -80,13 +82,16 @@ func (t *KeyTable) lookUp(keys []arrow.Array, from int, numbers []int32, insert 
 		fill(numbers, NoKey)
 		return
 	}
-	chunk := newKeyChunk(keys)
-	defer chunk.release()
 	if t.slots == nil {
-		t.width = chunk.width
+		t.widths = keyWidths(keys)
+		for _, width := range t.widths {
+			t.width += width
+		}
 		t.nested = slices.ContainsFunc(keys, func(column arrow.Array) bool { return arrow.IsNested(column.DataType().ID()) })
 		t.grow()
 	}
+	chunk := newKeyChunk(keys, t.widths)
+	defer chunk.release()
 	for first := 0; first < len(numbers); first += chunkRows {
 		part := numbers[first:min(first+chunkRows, len(numbers))]
 		chunk.load(from+first, len(part))
@@ -116,7 +121,7 @@ func (t *KeyTable) prefetch(chunk *keyChunk) {
 		if (slot^hash)>>32 == 0 {
 			at = max(int(slot&numberMask)-1, 0) * width
 		}
-		sum += words[at]
+		sum += words[at] + words[at+width-1] // the key may span two cache lines
 	}
 	if len(chunk.tails) > 0 && len(t.tails) > 0 {
 		sum += t.prefetchTails(chunk)

@@ -49,8 +49,9 @@ func edgeValues(t types.Type) []any {
 		}
 	case types.String, types.Bytes:
 		var texts []any
-		for size := range 18 {
+		for size := range 8*maxTextWidth + 2 {
 			texts = append(texts, strings.Repeat("\x00", size), strings.Repeat("x", size)+"a", strings.Repeat("x", size)+"b")
+			texts = append(texts, strings.Repeat("\x00", size)+string(rune(size+1))) // it ends with its length
 		}
 		return texts
 	}
@@ -103,6 +104,31 @@ func TestKeyTableNumbersLikeEncodedKeys(t *testing.T) {
 			if !slices.Equal(got, want) || table.Len() != len(known) {
 				t.Fatalf("seed %d, types %v, step %d:\n got %v\nwant %v", seed, chosen, step, got, want)
 			}
+		}
+	}
+}
+
+func TestKeyTableOfEachTextWidth(t *testing.T) {
+	text := types.Of(types.String)
+	edges := append(edgeValues(text), nil)
+	for width := minTextWidth; width <= maxTextWidth; width++ {
+		var table KeyTable
+		first := strings.Repeat("y", 8*width-1)
+		table.Insert([]arrow.Array{columns.Build(text, []any{first}, 0)}, make([]int32, 1))
+		if table.width != width {
+			t.Fatalf("a text of %d bytes has %d words, want %d", len(first), table.width, width)
+		}
+
+		// The second lookup has each text before other bytes.
+		numbers := make([]int32, len(edges))
+		table.Insert([]arrow.Array{columns.Build(text, edges, 0)}, numbers)
+		reversed := slices.Clone(edges)
+		slices.Reverse(reversed)
+		found := make([]int32, len(edges))
+		table.Find([]arrow.Array{columns.Build(text, reversed, 3)}, found)
+		slices.Reverse(found)
+		if table.Len() != 1+len(edges) || !slices.Equal(found, numbers) {
+			t.Errorf("width %d: %d keys for %d texts, which got\n%v, and then\n%v", width, table.Len(), 1+len(edges), numbers, found)
 		}
 	}
 }
