@@ -206,9 +206,13 @@ func (m *machine) Rows(s *stateful.Step, in *stateful.Input) {
 	}
 }
 
-// SortColumns implements stateful.Sortable.
-func (m *machine) SortColumns(_ *stateful.Step, in *stateful.Input) []arrow.Array {
-	return stateful.RetainColumns(in.Batch.Record.Columns(), sortFields(m.plan))
+// SortOrder implements stateful.Sortable.
+func (m *machine) SortOrder(_ *stateful.Step, in *stateful.Input) []uint32 {
+	keys := stateful.SelectColumns(in.Batch.Record.Columns(), sortFields(m.plan))
+	if len(keys) > len(m.plan.GroupBy) { // they include values, which seldom repeat within a group
+		return stateful.KeyOrder(keys, in.Batch.Rows(), nil)
+	}
+	return finite.GroupedOrder(keys, in.Batch.Rows())
 }
 
 func (m *machine) load(s *stateful.Step, in *stateful.Input) {

@@ -9,6 +9,9 @@
 // it reports its memory to a Host, which may fail it and divide the input by key. A SortedWindow then computes window
 // functions over rows that the caller has sorted on disk.
 //
+// The load of a view must store entries that its machines can revise, so it uses only the grouping of rows by key;
+// see GroupedOrder.
+//
 // The package takes and returns Arrow columns. It does not count references, so columns must come from an
 // allocator that leaves them to the garbage collector, and must not change while an operator has them.
 package finite

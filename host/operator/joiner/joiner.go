@@ -19,6 +19,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/operator/finite"
 	"github.com/nervix-go/nervix/host/operator/runtime"
 	"github.com/nervix-go/nervix/host/operator/stateful"
 	"github.com/nervix-go/nervix/host/storage/keyed"
@@ -154,14 +155,11 @@ func (m *machine) end(s *stateful.Step) {
 	m.columns, m.weights, m.times, m.refused = nil, nil, nil, nil
 }
 
-// SortColumns implements stateful.Sortable.
-func (m *machine) SortColumns(s *stateful.Step, in *stateful.Input) []arrow.Array {
+// SortOrder implements stateful.Sortable.
+func (m *machine) SortOrder(s *stateful.Step, in *stateful.Input) []uint32 {
 	m.begin(s, in)
 	defer m.end(s)
-	for _, column := range m.keys.Columns {
-		column.Retain()
-	}
-	return slices.Clone(m.keys.Columns)
+	return finite.GroupedOrder(m.keys.Columns, in.Batch.Rows())
 }
 
 // admit reports whether a row is to be joined. It refuses one that is late or whose key has failed.

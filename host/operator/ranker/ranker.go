@@ -26,6 +26,7 @@ import (
 	"github.com/nervix-go/nervix/host/expr/construct"
 	"github.com/nervix-go/nervix/host/flow/lag"
 	"github.com/nervix-go/nervix/host/model"
+	"github.com/nervix-go/nervix/host/operator/finite"
 	"github.com/nervix-go/nervix/host/operator/runtime"
 	"github.com/nervix-go/nervix/host/operator/stateful"
 	"github.com/nervix-go/nervix/host/storage/keyed"
@@ -116,10 +117,10 @@ func newMachine(plan *model.Ranker) machine {
 // Evict implements stateful.Machine. The ranks of an open window are not final, so it emits nothing.
 func (m *machine) Evict(*stateful.Step, keyed.Branch) {}
 
-// SortColumns implements stateful.Sortable.
-func (m *machine) SortColumns(_ *stateful.Step, in *stateful.Input) []arrow.Array {
+// SortOrder implements stateful.Sortable.
+func (m *machine) SortOrder(_ *stateful.Step, in *stateful.Input) []uint32 {
 	columns, _ := in.Split(m.plan.Rows)
-	return stateful.RetainColumns(columns, m.plan.Partition)
+	return finite.GroupedOrder(stateful.SelectColumns(columns, m.plan.Partition), in.Batch.Rows())
 }
 
 // Finish implements stateful.Machine.

@@ -60,8 +60,26 @@ type sortedLoad struct {
 	arrivedRows int
 	queuedBytes int64
 	queue       loadQueue
+	growth      entryGrowth
 	// steppedIn is the epoch of the last step that took rows from the queue.
 	steppedIn epoch.Number
+}
+
+// entryGrowth tracks how many entries the rows of a load add, from the last batch that was applied at once.
+// For example, nearly each row adds one under max(price), but few do under a sum once most groups exist.
+type entryGrowth struct {
+	// rows is the size of that batch, or 0 once observe has seen its effect. entriesBefore is the number of
+	// entries without it.
+	rows, entriesBefore int64
+	// linear means that at least nine in ten of the rows have added an entry.
+	linear bool
+}
+
+// observe updates g.linear from the present number of entries, if a batch was applied since the last call.
+func (g *entryGrowth) observe(entries int64) {
+	if g.rows > 0 {
+		*g = entryGrowth{linear: 10*(entries-g.entriesBefore) >= 9*g.rows}
+	}
 }
 
 type loadPhase uint8
@@ -118,14 +136,23 @@ func (ld *sortedLoad) takesInput() bool {
 	if ld.phase != loadArriving || u.epoch == nil || config.Upgrading != nil && config.Upgrading() {
 		return false
 	}
-	earlierRows := ld.arrivedRows
-	if u.input.Rows == nil {
-		ld.arrivedRows += u.input.In.Rows()
-	} else {
-		ld.arrivedRows += len(u.input.Rows)
+	rows := u.input.In.Rows()
+	if u.input.Rows != nil {
+		rows = len(u.input.Rows)
 	}
 	takes := config.SimulatedLoadStep != nil
-	u.locked(func() { takes = takes || ld.suitsQueue(earlierRows) })
+	u.locked(func() {
+		var entries int64
+		for t := range u.tables {
+			entries += u.state.Count(t)
+		}
+		ld.growth.observe(entries)
+		takes = takes || ld.suitsQueue(ld.arrivedRows)
+		if !takes {
+			ld.growth = entryGrowth{rows: int64(rows), entriesBefore: entries}
+		}
+	})
+	ld.arrivedRows += rows
 	return takes
 }
 
@@ -140,9 +167,11 @@ func (ld *sortedLoad) suitsQueue(earlierRows int) bool {
 	}
 
 	// Rows that exceed the ratio are applied. If they add groups, they thereby make room in the queue. It
-	// ends well before memory is short, because all further rows would then follow.
+	// ends well before memory is short, because all further rows would then follow. If the state grows
+	// linearly, applying the rows would fill the memory too, so the queue continues.
 	groupBytes := state.Stats().Bytes - ld.queuedBytes
-	return groupBytes >= manyGroupsBytes && ld.queuedBytes < maxQueueRatio*groupBytes && state.CanGrow(4)
+	hasRoom := state.CanGrow(4) || ld.growth.linear
+	return groupBytes >= manyGroupsBytes && ld.queuedBytes < maxQueueRatio*groupBytes && hasRoom
 }
 
 // add is the step that adds a batch to the load queue.

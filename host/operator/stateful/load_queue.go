@@ -20,9 +20,26 @@ import (
 // Sortable is a Machine whose entries are ordered by a key of their input rows, so that it applies
 // rows fastest in that order.
 type Sortable interface {
-	// SortColumns returns the values of that key for the rows of an input. The caller releases them.
-	// They affect only the speed, so a value that cannot be computed may be arbitrary.
-	SortColumns(s *Step, in *Input) []arrow.Array
+	// SortOrder returns all rows of a batch in the order of that key; see KeyOrder. The order affects
+	// only the speed, so a row whose key cannot be computed may be anywhere.
+	SortOrder(s *Step, in *Input) []uint32
+}
+
+// KeyOrder returns the indexes from 0 to count in the order in which a machine stores the keys of
+// their rows. Equal keys keep their order. Index i stands for rows[i], or for row i if rows is nil.
+func KeyOrder(columns []arrow.Array, count int, rows []uint32) []uint32 {
+	var fields rowcodec.Encoder
+	fields.Reset(columns)
+	keys, bounds := make([]byte, 0, (count+2)*WordSize), make([]int, count+1)
+	for i := range count {
+		row := i
+		if rows != nil {
+			row = int(rows[i])
+		}
+		keys = ShortenKey(fields.AppendShortKey(keys, row), len(keys))
+		bounds[i+1] = len(keys)
+	}
+	return keyed.KeyOrder(keys, bounds)
 }
 
 // A block of a loadQueue ends at either limit, but has at least one row.
@@ -67,8 +84,6 @@ type loadQueue struct {
 	counter       uint32
 	rows          []uint32
 	subkey, value []byte
-	sortKeys      []byte
-	keyBounds     []int
 }
 
 // loadLimits bounds one call of loadQueue.take.
@@ -171,7 +186,7 @@ func (q *loadQueue) take(s *Step, plan *model.Node, machine Sortable, limits loa
 	defer q.fields.Reset(nil)
 	s.Bench.Begin(rows.Record, rows.Groups, s.Now)
 	in := Input{Index: input, Batch: rows, Branches: []keyed.Branch{b}}
-	order := q.sortOrder(rows.Rows(), machine.SortColumns(s, &in))
+	order := machine.SortOrder(s, &in)
 
 	// The first rows need no block. They only get a subkey before those of the others, for putBack.
 	q.fields.Reset(rows.Record.Columns())
@@ -249,22 +264,6 @@ func newQueuedBatch(s *Step, b keyed.Branch, schema *arrow.Schema, columns []arr
 	return batch.New(record, s.State.Key(b), lineage.Lineage{}, times, times)
 }
 
-// sortOrder returns the rows of some columns in the order of their values. It releases the columns.
-func (q *loadQueue) sortOrder(rows int, columns []arrow.Array) []uint32 {
-	defer releaseColumns(columns)
-	defer q.fields.Reset(nil)
-	q.fields.Reset(columns)
-	keys, bounds := slices.Grow(q.sortKeys[:0], rows*WordSize), append(slices.Grow(q.keyBounds[:0], rows+1), 0)
-	for row := range rows {
-		keys = ShortenKey(q.fields.AppendShortKey(keys, row), len(keys))
-		bounds = append(bounds, len(keys))
-	}
-	if rows <= loadStepRows && len(keys) <= maxTakenBytes {
-		q.sortKeys, q.keyBounds = keys, bounds
-	}
-	return keyed.KeyOrder(keys, bounds)
-}
-
 // countFirstRows returns how many rows of q.fields form a batch if they are taken in an order. That is at
 // least one.
 func (q *loadQueue) countFirstRows(order []uint32, maxRows int) int {
@@ -309,15 +308,6 @@ func (q *loadQueue) putSorted(s *Step, b keyed.Branch, side model.Side, rows []u
 		rows[i] = uint32(i)
 	}
 	q.putBlocks(s, b, side, sortedBlock, rows)
-}
-
-// RetainColumns returns the columns with the given indexes, and adds a reference to each.
-func RetainColumns(columns []arrow.Array, indexes []int) []arrow.Array {
-	selected := SelectColumns(columns, indexes)
-	for _, c := range selected {
-		c.Retain()
-	}
-	return selected
 }
 
 func releaseColumns(columns []arrow.Array) {

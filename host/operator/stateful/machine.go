@@ -293,7 +293,7 @@ type Input struct {
 	Earlier []int64
 	// Future reports whether a low watermark of the batch lies beyond Step.Horizon.
 	Future bool
-	// Sorted reports that the rows are mostly in the order of Sortable.SortColumns.
+	// Sorted reports that the rows are mostly in the order of Sortable.SortOrder.
 	Sorted bool
 }
 
