@@ -148,9 +148,6 @@ func (s *scanner) walkPart(state keyed.State) {
 		s.check(errInterrupted(s.relation.name, "its operator was restarted"))
 		return
 	}
-	if s.ownNode {
-		s.maxRows = walkedPageRows
-	}
 	done := s.walk.Continue(2*walkedPageRows, func(b keyed.Branch, key, value []byte) bool {
 		if v := s.rowAt(state, b, key, value); s.matches(v) {
 			s.add(opInsert, v)
@@ -159,6 +156,9 @@ func (s *scanner) walkPart(state keyed.State) {
 		}
 		return !s.full()
 	})
+	if s.ownNode { // the first page is small, because many scans need no other
+		s.maxRows = walkedPageRows
+	}
 	s.visited = pageRows
 	s.check(state.Err())
 	if done {
