@@ -261,7 +261,9 @@ func (r *Resolver) bind(name ident.Name, inFrom bool) (Binding, error) {
 		return Binding{}, UnstagedError{def}
 	case *ast.CreateView:
 		isReadable := r.isCurrent(name) && r.Draft.Catalog.ResultTable(name) != nil // a view of constants stores nothing
-		if inFrom && !isReadable && r.Draft.canExpand(def) && !def.Query.IsRecursive() {
+		// The executor computes a recursive view from the committed definitions, and can nest it in other recursions.
+		isLeftToExecutor := def.Query.IsRecursive() && (stored == nil || r.isUnchanged(name, map[ident.Name]bool{}))
+		if inFrom && !isReadable && r.Draft.canExpand(def) && !isLeftToExecutor {
 			return r.expand(def)
 		}
 		if stored == nil {
@@ -297,6 +299,18 @@ func (r *Resolver) isCurrent(name ident.Name) bool {
 		}
 	}
 	return r.current[name]
+}
+
+// isUnchanged reports whether a relation and all that it reads have their committed definitions. It skips those
+// in visited.
+func (r *Resolver) isUnchanged(name ident.Name, visited map[ident.Name]bool) bool {
+	def := r.Draft.Catalog.Relation(name)
+	if def == nil || visited[name] {
+		return true
+	}
+	visited[name] = true
+	isChanged := func(used ast.Reference) bool { return ast.IsSQL(used.Kind) && !r.isUnchanged(used.Name, visited) }
+	return r.Draft.Stored(def) == def && !slices.ContainsFunc(def.References(), isChanged)
 }
 
 // expand binds a view to its query over committed objects.

@@ -75,6 +75,10 @@ func hasNestedRecursion(q *ast.Query) (found bool) {
 //
 // The terms of a correlated recursion do not compile on their own. It is left to the compiler, which rejects or unrolls it.
 func (p *Plan) planNestedRecursions(r *request, outer []ast.NamedQuery, q *ast.Query) (err error) {
+	if q != r.query && q.Zone != "" { // q has replaced a view, whose zone planTerm must give to the terms
+		defer func(zone string) { r.query.Zone = zone }(r.query.Zone)
+		r.query.Zone = q.Zone
+	}
 	for i, named := range q.With {
 		if named.Recursive {
 			err = p.planRecursion(r, outer, q.With, i)

@@ -68,3 +68,14 @@ COMMIT; SELECT count(*) FROM reached
 DROP TABLE edges
 !CREATE MATERIALIZED VIEW kept AS WITH RECURSIVE r AS (SELECT 1 AS id UNION SELECT child FROM edges, r WHERE parent = id) SELECT id FROM r
 CREATE VIEW broken AS WITH RECURSIVE r AS (SELECT 1 AS id UNION SELECT missing FROM r) SELECT id FROM r
+
+-- It sees the writes of a transaction that has changed its inputs.
+CREATE TABLE steps (id int PRIMARY KEY, n int); INSERT INTO steps VALUES (1, 1); CREATE VIEW some_steps AS SELECT id FROM steps
+CREATE VIEW walk AS WITH RECURSIVE r (i) AS (SELECT count(*) FROM steps UNION ALL SELECT i + 1 FROM r WHERE i < 3) SELECT i, (SELECT sum(n) FROM steps) FROM r
+CREATE VIEW long_walk AS WITH RECURSIVE r (i) AS (SELECT max(id) FROM some_steps UNION SELECT i / 2 FROM r) SELECT i FROM r; CREATE VIEW walked AS SELECT count(*) FROM walk
+BEGIN; ALTER TABLE steps ADD extra int; INSERT INTO steps VALUES (2, 2); SELECT * FROM walk, long_walk, walked ORDER BY 1, 3
+CREATE TABLE saved AS SELECT * FROM walk; COMMIT; SELECT * FROM saved ORDER BY i
+BEGIN; ALTER TABLE steps RENAME n TO m; DELETE FROM steps WHERE id = 1; SELECT * FROM walk ORDER BY i
+ROLLBACK; BEGIN; CREATE OR REPLACE VIEW some_steps AS SELECT id + 5 AS id FROM steps; SELECT * FROM long_walk ORDER BY i
+ROLLBACK; BEGIN; ALTER TABLE steps RENAME TO stages; DELETE FROM stages WHERE id = 2; SELECT * FROM walk ORDER BY i
+ROLLBACK
