@@ -41,6 +41,10 @@ ALTER TABLE r ADD d int
 ALTER TABLE r ADD e int DEFAULT 1
 SELECT * FROM docs, doc
 ALTER TABLE r ADD f int, ADD f int
+CREATE TABLE lhs (id int PRIMARY KEY, a int); CREATE TABLE rhs (id int, b int); CREATE VIEW paired AS SELECT to_jsonb(lhs) FROM lhs NATURAL JOIN rhs
+!ALTER TABLE lhs RENAME a TO b
+DROP VIEW paired; CREATE VIEW paired AS SELECT to_jsonb(x) FROM lhs x (k)
+!ALTER TABLE lhs RENAME a TO b
 
 -- Rails validates a constraint in a migration of its own, and dumps tune their tables.
 ALTER TABLE u ADD CONSTRAINT positive CHECK (b > 0) NOT VALID; ALTER TABLE u VALIDATE CONSTRAINT positive
