@@ -18,7 +18,10 @@ import (
 //
 // A view is stored as text. If it may use the old or the new name of a renamed column, it is replaced with one that
 // has the same columns. The model keeps its state unless its values change, as those of to_jsonb(t) do.
-func (d *Draft) AdaptViews(r *Rewrite) error {
+//
+// That would silently change the meaning of an outdated view, so it fails for one. explainOutdated is
+// model.OutdatedViews.Explain for the committed definitions.
+func (d *Draft) AdaptViews(r *Rewrite, explainOutdated func(view ident.Name) string) error {
 	// kept and dropped have the old names. renamed has both names of each column in newNames.
 	var kept, dropped, renamed []string
 	newNames := map[string]string{}
@@ -47,6 +50,11 @@ func (d *Draft) AdaptViews(r *Rewrite) error {
 		}
 		if !ok || !mayUse(view, renamed) {
 			continue
+		}
+		if stored := d.Stored(view); stored != nil && explainOutdated(stored.DefName()) != "" {
+			return query.NewError(fault.ObjectReferenced,
+				"VIEW "+string(view.DefName())+" depends on a renamed column, and must be corrected first",
+				explainOutdated(stored.DefName()))
 		}
 		adapted := d.withNewNames(view, table, kept, newNames)
 		if adapted == nil {

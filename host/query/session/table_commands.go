@@ -198,7 +198,11 @@ func (s *session) queueTableChange(ctx context.Context, c *ast.ChangeTable) erro
 	if !rewrite.Changed() {
 		return nil
 	}
-	if err := cmp.Or(s.checkWritable(), draft.AdaptViews(rewrite)); err != nil {
+	at, err := s.currentRevision(ctx, ident.RightWrite)
+	if err != nil {
+		return err
+	}
+	if err := cmp.Or(s.checkWritable(), draft.AdaptViews(rewrite, s.marksOf(at).outdated.explain)); err != nil {
 		return err
 	}
 

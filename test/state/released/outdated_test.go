@@ -49,6 +49,7 @@ func TestOutdatedViews(t *testing.T) {
 	c.ExpectError("ALTER TABLE orders ADD COLUMN position serial", "2BP01") // delayed cannot be rebuilt
 	c.Run("CREATE OR REPLACE VIEW delayed AS SELECT id, INTERVAL '3 days 4:15' AS delay FROM orders")
 	c.Run("ALTER TABLE orders ADD COLUMN position serial")
+	c.ExpectError("ALTER TABLE orders RENAME note TO remark", "2BP01") // joined would get today's meaning
 	c.Expect("SELECT concat_ws(' ', a, b) FROM joined j(a, b)", "1 77")
 	c.Run("ALTER TABLE sales ADD CHECK (amount > 0)")
 	c.Expect("SELECT n FROM months", "3")
@@ -59,6 +60,7 @@ func TestOutdatedViews(t *testing.T) {
 	c.Run(`CREATE OR REPLACE VIEW replaced AS SELECT to_char(day, 'MM') AS "Day", sum(amount) AS total FROM sales GROUP BY "Day"`)
 	c.Run(`CREATE OR REPLACE VIEW restated AS SELECT to_char(day, 'MM') AS "Day", sum(amount) AS total FROM sales GROUP BY day`)
 	expectOutdated("")
+	c.Run("ALTER TABLE orders RENAME note TO remark")
 	c.Expect("SELECT concat_ws(' ', a, b) FROM joined j(a, b)", "77 1")
 	c.Expect("SELECT concat_ws(' ', n, (SELECT count(*) FROM replaced), (SELECT count(*) FROM restated)) FROM months", "2 2 3")
 }
