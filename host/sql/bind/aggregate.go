@@ -37,13 +37,29 @@ func (c *clause) requireAggregates() {
 // aggregate binds a call of an aggregate without OVER.
 func (c *clause) aggregate(e *ast.SQLExpr) *plan.Expr {
 	c.requireAggregates()
+	ownBefore, outerBefore := c.from.lookups, c.outerLookups()
 	call := c.in("another aggregate", 0).writtenCall(e)
+
+	// aggregateOwner does not look into subqueries, so only now is it known whose columns those read.
+	readsOnlyOuter := c.from.lookups == ownBefore && c.outerLookups() > outerBefore
+	if readsOnlyOuter && c.Dialect.PostgresNames() && findPart(e, isSubquery) != nil {
+		c.RejectInPostgres("an aggregate with a subquery that reads only the columns of an outer query",
+			"move the aggregate to that query")
+	}
 	c.separateRandomOperands(&call)
 	if c.pivotFilter != nil && call.Filter != nil {
 		call.Filter = plan.And(c.pivotFilter, call.Filter)
 	}
 	call.Filter = cmp.Or(call.Filter, c.pivotFilter)
 	return c.addAggregate(c.requiredCount(call))
+}
+
+// outerLookups returns the sum of scope.lookups in the queries around c.
+func (c *clause) outerLookups() (sum int) {
+	for level := c.outer; level != nil; level = level.outer {
+		sum += level.from.lookups
+	}
+	return sum
 }
 
 // requiredCount turns a count_if that cannot be null into a filtered count, whose result is a required

@@ -42,13 +42,16 @@ func (c *clause) resolve(names []ast.SQLName) (value *plan.Expr, members []ast.S
 	var fallback *plan.Expr
 	for level := cmp.Or(c.exactOwner(names), c); level != nil; level = level.outer {
 		if i := level.qualifiedIndex(names); i >= 0 {
+			level.from.lookups++
 			return level.from.bindings[i].value, names[2:]
 		}
 		value = level.unqualified(first)
 		if value != nil && (len(names) == 1 || !value.Type.IsScalar()) {
+			level.from.lookups++
 			return value, names[1:]
 		}
 		if columns := level.tableColumns(first.Text); len(names) == 1 && len(columns) > 0 {
+			level.from.lookups++
 			return c.tableValue(columns), nil
 		}
 		fallback = cmp.Or(fallback, value)

@@ -39,6 +39,8 @@ type binding struct {
 
 // A scope is the result of binding a query or an operand of FROM: rows, and names for their values.
 type scope struct {
+	// lookups counts the names that clause.resolve has found here.
+	lookups  int
 	node     plan.Node
 	bindings []binding
 	// key is not nil if the rows are known to be unique by these values. It is empty for a single row.

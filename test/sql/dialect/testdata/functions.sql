@@ -79,3 +79,8 @@ WITH top AS (SELECT max(x) m FROM points), spine AS (WITH RECURSIVE r(n) AS (SEL
 WITH RECURSIVE a(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM a WHERE n < 3) SELECT n, (WITH RECURSIVE b(m) AS (SELECT n FROM a UNION SELECT m * 2 FROM b WHERE m < 9) SELECT count(*) FROM b WHERE m > a.n) FROM a ORDER BY 1
 !SELECT (WITH RECURSIVE r(n) AS (SELECT x UNION ALL SELECT n + 1 FROM r WHERE n < 3) SELECT max(n) FROM r) FROM points
 SELECT (WITH RECURSIVE r(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM r WHERE n < 500) SELECT max(n) FROM r) FROM pg_am WHERE amname = 'heap'
+
+-- An aggregate belongs to the innermost query whose columns it reads, also through a subquery.
+!SELECT (SELECT max((SELECT i.n FROM stays i WHERE i.id = o.id))) FROM stays o
+SELECT (SELECT max((SELECT i.n FROM stays i WHERE i.id = m.id + o.id)) FROM stays m) FROM stays o ORDER BY id
+SELECT (SELECT sum((SELECT max(id) FROM stays)) FROM points) FROM stays
