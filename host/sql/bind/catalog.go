@@ -86,6 +86,9 @@ func (c *clause) catalogCall(e *ast.SQLExpr) *plan.Expr {
 	if e.Names != nil || e.Distinct || e.Filter != nil || e.OrderBy != nil || e.IgnoreNulls {
 		c.Fail(fault.SQLGrouping, e.Text+" takes only arguments, by position", "remove the names and clauses")
 	}
+	if e.IsCall("pg_typeof") && len(e.Args) == 1 && c.Dialect.Postgres {
+		return c.postgresTypeOf(e.Args[0])
+	}
 	if !c.CatalogReturnsSet(e.Text) {
 		return c.CatalogFunction(e.Text, c.expressions(e.Args)...)
 	}
@@ -99,6 +102,22 @@ func (c *clause) catalogCall(e *ast.SQLExpr) *plan.Expr {
 		return c.member(row, members[0].Name)
 	}
 	return row
+}
+
+// postgresTypeOf binds pg_typeof(x), which does not evaluate x.
+func (c *clause) postgresTypeOf(x *ast.SQLExpr) *plan.Expr {
+	returnsSet := func(e *ast.SQLExpr) bool {
+		return e.Kind == ast.SQLCall && (e.IsCall("unnest") || scalar.ReturnsSet(e.Text) || c.CatalogReturnsSet(e.Text))
+	}
+	if findPart(x, returnsSet) != nil { // its rows would be missing
+		c.RejectInPostgres("pg_typeof of a function that returns rows", "call that function in FROM")
+	}
+	value := c.expression(x)
+	if value.Type.Logical == plan.Untyped && (x.Kind == ast.SQLColumn || isSubquery(x)) { // a selected literal is a text
+		regtype, _ := scalar.CatalogType(ast.TypeSpelling{Name: "REGTYPE"})
+		return c.PostgresCast(c.String("text"), regtype, 0, false)
+	}
+	return c.CatalogFunction("pg_typeof", value)
 }
 
 // isCatalogTable reports whether catalogTable binds a function in FROM. A query of the catalog can have

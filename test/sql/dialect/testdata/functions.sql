@@ -58,6 +58,8 @@ CREATE VIEW quartiles AS SELECT percentile_cont(ARRAY[0.25, 0.5, 1]) WITHIN GROU
 SELECT percentile_cont(ARRAY[0.5]) WITHIN GROUP (ORDER BY n) FROM stays WHERE id < 0
 SELECT pg_typeof(id)::text, pg_typeof(leaves)::text, pg_typeof(n / 2)::text, pg_typeof(ARRAY[id]) = 'int[]'::regtype FROM stays
 !SELECT pg_typeof(id::varchar) FROM stays
+SELECT pg_typeof(s)::text, pg_typeof(nothing)::text, pg_typeof('a')::text FROM (SELECT 'a' AS s, NULL AS nothing FROM stays) literals
+!SELECT pg_typeof(unnest(ARRAY[1, 2]))
 
 -- Statistics of pairs skip a row with a null, and are null without a variance.
 CREATE TABLE points (g int, x int, y numeric(4,1)); INSERT INTO points VALUES (1, 1, 1), (1, 3, 5), (1, 9, NULL), (2, 1, 4), (2, 3, 4), (3, 2, 1), (3, 2, 3), (4, NULL, 1)
