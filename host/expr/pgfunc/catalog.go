@@ -3,7 +3,9 @@
 package pgfunc
 
 import (
+	"fmt"
 	"math"
+	"regexp"
 	"strconv"
 	"unicode/utf8"
 )
@@ -21,6 +23,26 @@ func truncateName(text string) string {
 		end--
 	}
 	return text[:end]
+}
+
+var octalByte = regexp.MustCompile(`^\\[0-3][0-7][0-7]$`)
+
+// normalizeChar reads a "char", which is the first byte of a text or an escape such as \101. It returns zero as an
+// empty text, and a byte outside ASCII as an escape.
+func normalizeChar(text string) string {
+	var value uint64
+	if octalByte.MatchString(text) {
+		value, _ = strconv.ParseUint(text[1:], 8, 8) // the pattern has checked the digits
+	} else if text != "" {
+		value = uint64(text[0])
+	}
+	switch {
+	case value == 0:
+		return ""
+	case value >= utf8.RuneSelf:
+		return fmt.Sprintf(`\%03o`, value)
+	}
+	return string(rune(value))
 }
 
 // normalizeOID reads an unsigned integer of 32 bits. A negative int4 wraps around.

@@ -38,6 +38,8 @@ func Normalize(text, typeName, zone string) (string, error) {
 		}
 	case "oid":
 		return normalizeOID(trimmed)
+	case "char":
+		return normalizeChar(text), nil
 	case "name":
 		return truncateName(text), nil
 	case "numeric":

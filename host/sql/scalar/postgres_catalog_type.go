@@ -86,7 +86,7 @@ func (b *Builder) pgCatalogInput(text *plan.Expr, to plan.Type) *plan.Expr {
 	case to.Logical.IsOID():
 		return withLogical(b.Cast(b.pgNormalize(text, "oid"), pgTypes["int8"]), to.Logical)
 	case to.Logical == plan.InternalChar:
-		text = b.Fold(b.Function("left", text, plan.Integer(1)))
+		text = b.Fold(b.pgNormalize(text, "char"))
 	}
 	return withLogical(text, to.Logical)
 }

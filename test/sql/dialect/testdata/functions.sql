@@ -86,3 +86,7 @@ SELECT (WITH RECURSIVE r(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM r WHERE n <
 !SELECT (SELECT max((SELECT i.n FROM stays i WHERE i.id = o.id))) FROM stays o
 SELECT (SELECT max((SELECT i.n FROM stays i WHERE i.id = m.id + o.id)) FROM stays m) FROM stays o ORDER BY id
 SELECT (SELECT sum((SELECT max(id) FROM stays)) FROM points) FROM stays
+
+-- A "char" is one byte.
+SELECT '\101'::"char", '\377'::"char"::text, '\000'::"char"::text, 'é'::"char", '\9'::"char", ''::"char"
+SELECT s::"char"::text FROM (VALUES ('\101'), ('é'), ('xyz'), (NULL)) v(s)
