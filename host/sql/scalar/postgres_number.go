@@ -186,9 +186,14 @@ func pgMinScale(b *Builder, args []*plan.Expr) *plan.Expr {
 	return pgScale(b, []*plan.Expr{b.Function("rtrim", b.plainText(args[0]), plan.String("0"))})
 }
 
-// pgTrimScale needs no computation, because a padded numeric is shown without trailing zeros.
-func pgTrimScale(_ *Builder, args []*plan.Expr) *plan.Expr {
-	return withLogical(args[0], plan.PaddedNumeric)
+// pgTrimScale returns a padded numeric with enough places that clients get it without trailing zeros.
+func pgTrimScale(b *Builder, args []*plan.Expr) *plan.Expr {
+	const leastTrimmedScale = 6
+	x := args[0]
+	if x.Type.Scale > 0 && x.Type.Scale < leastTrimmedScale {
+		x = b.Cast(x, plan.Type{Type: decimalType(decimal.MaxPrecision, leastTrimmedScale)})
+	}
+	return withLogical(x, plan.PaddedNumeric)
 }
 
 // pgWidthBucket numbers equal buckets from the first bound to the second, which may be the lower one.

@@ -112,6 +112,13 @@ func TestProductIsRoundedOrSaysWhatToDo(t *testing.T) {
 	nodes.Contains(t, fmt.Sprint(err), "round it or its operands")
 }
 
+// The scripts cannot show this, because they ignore the trailing zeros of a numeric.
+func TestTrimScaleRemovesZeros(t *testing.T) {
+	_, conn, _ := twoSessions(t)
+	conn.Run("CREATE TABLE t (n numeric(10,2)); INSERT INTO t VALUES (0), (1.5), (100)")
+	conn.Expect("SELECT trim_scale(n) FROM t ORDER BY n", "0\n1.5\n100")
+}
+
 func TestCheckUsesExactProduct(t *testing.T) {
 	_, conn, _ := twoSessions(t)
 	conn.Run("CREATE TABLE t (w numeric(38,18) CHECK (greatest(w * w, 0) > 0))")
