@@ -107,6 +107,9 @@ func postgresTypeName(e *ast.SQLExpr) string {
 	if e.Spelling.Placeholder != "" {
 		return strings.ToLower(e.Spelling.Placeholder)
 	}
+	if e.Spelling.Enum != "" {
+		return ast.LastPart(string(e.Spelling.Enum))
+	}
 	switch name := cmp.Or(e.TypeNames...); name {
 	case "JSON", "UUID", "TIMESTAMPTZ":
 		return strings.ToLower(name)

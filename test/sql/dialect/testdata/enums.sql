@@ -17,6 +17,7 @@ INSERT INTO tasks (id, level) VALUES (9, 'high') RETURNING level > 'medium'
 INSERT INTO tasks (id, level) VALUES (9, 'medium') ON CONFLICT (id) DO UPDATE SET level = excluded.level WHERE excluded.level > tasks.level RETURNING id
 
 -- Order
+SELECT 'low'::level, 'high'::public.level, '{low}'::level[]
 SELECT id FROM tasks ORDER BY level DESC, id
 SELECT id FROM tasks ORDER BY level::text, id
 SELECT id FROM tasks WHERE level BETWEEN 'medium' AND 'high' ORDER BY id
