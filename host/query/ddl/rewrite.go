@@ -274,7 +274,7 @@ func (r *Rewrite) add(added *ast.CreateTable, optional bool) error {
 	t.Uniques, t.Checks = append(t.Uniques, added.Uniques...), append(t.Checks, added.Checks...)
 	t.ForeignKeys = append(t.ForeignKeys, added.ForeignKeys...)
 	r.changed = true
-	return nil
+	return CheckStarts(added.Columns...)
 }
 
 // checkNew fails if the table has a column or constraint with the name of an added one.

@@ -37,6 +37,43 @@ func SequenceTable(name ident.Name, column ast.TableColumn) *ast.CreateTable {
 	return table
 }
 
+// CheckSequence fails if the maximum of a new sequence does not fit its type, or is below its start. table is a
+// result of SequenceTable.
+func CheckSequence(table *ast.CreateTable) error {
+	stmt, faults := parse.Statement(print.Statement(table)) // only that sets the type of the column
+	if len(faults) > 0 {
+		return nil // the control plane reports them
+	}
+	column := stmt.(*ast.CreateTable).Columns[0]
+	if greatest := column.Identity.Greatest(column.Type.Scalar.Bits()); column.Identity.Max > greatest {
+		return query.NewError(fault.QueryOption, "MAXVALUE is outside the range of the type of the sequence",
+			fmt.Sprint("write at most ", greatest, ", or use a wider type"))
+	}
+	return CheckStarts(column)
+}
+
+// CheckStarts fails if the sequence of one of some new columns starts above its maximum.
+func CheckStarts(columns ...ast.TableColumn) error {
+	for _, column := range columns {
+		if column.Identity == nil {
+			continue
+		}
+		if err := CheckNext(column, column.Identity.Start); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// CheckNext fails if the sequence of an identity column cannot start or restart with a value.
+func CheckNext(column ast.TableColumn, next int64) error {
+	if greatest := column.Identity.Greatest(column.Type.Scalar.Bits()); next > greatest {
+		return query.NewError(fault.QueryOption, "the sequence cannot start above its maximum",
+			fmt.Sprint("write a number from 1 to ", greatest))
+	}
+	return nil
+}
+
 // OwnerLabel returns the value of ast.LabelSequenceOwner for a column. It is empty if Table is nil.
 func OwnerLabel(column TablePart) string {
 	if column.Table == nil {
@@ -207,7 +244,7 @@ func (r *Rewrite) setIdentity(i int, identity ast.Identity, span fault.Span) err
 	}
 	column.Identity, column.NotNull = &identity, true
 	r.origins[i].restarts, r.needsCopy = true, true
-	return nil
+	return CheckStarts(*column)
 }
 
 // declaredType returns the SQL of the type that column i had before the changes, or with which it was added.

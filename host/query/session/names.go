@@ -194,6 +194,9 @@ func (s *session) executeTranslated(
 	}
 
 	if table, ok := stmt.(*ast.CreateTable); ok {
+		if err := ddl.CheckStarts(table.Columns...); err != nil {
+			return control.Outcome{}, err
+		}
 		if plain, changes := ddl.WithoutNextval(table, text); changes != nil {
 			return s.createWithSequences(ctx, names, table, plain, temporary, changes)
 		}

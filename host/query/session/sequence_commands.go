@@ -36,6 +36,9 @@ func (s *session) createSequence(ctx context.Context, c *ast.CreateSequence, las
 		return errNameTaken(name)
 	}
 	table := ddl.SequenceTable(name, c.Column)
+	if err := ddl.CheckSequence(table); err != nil {
+		return err
+	}
 	if c.Owner != nil {
 		owner, err := findOwner(names, c.Owner)
 		if err != nil {

@@ -74,8 +74,12 @@ func (s *session) restartSequence(ctx context.Context, c *ast.RestartSequence, l
 	if err != nil {
 		return err
 	}
+	next := *cmp.Or(c.Next, &q.Identity().Start)
+	if err := ddl.CheckNext(q.Table.Columns[q.Column], next); err != nil {
+		return err
+	}
 	s.txn.writes.DetachSequence(q)
-	return s.txn.writes.SetNext(ctx, q, *cmp.Or(c.Next, &q.Identity().Start))
+	return s.txn.writes.SetNext(ctx, q, next)
 }
 
 // catalogCall returns the arguments of e if it calls a function, with or without pg_catalog.
@@ -261,9 +265,9 @@ func (r sequenceRows) call(ctx context.Context, arguments []arrow.Array, row int
 	if arguments[3].(*array.Boolean).Value(row) {
 		next += q.Identity().Increment
 	}
-	if value < 1 || next < value || value > cmp.Or(q.Identity().Max, value) {
+	if value < 1 || next < value || value > q.Maximum() {
 		return 0, query.NewError(fault.ValueRange, "the value is outside the range of the sequence",
-			fmt.Sprint("pass a number from 1 to ", q.Greatest()))
+			fmt.Sprint("pass a number from 1 to ", q.Maximum()))
 	}
 	err = s.txn.writes.SetNext(ctx, q, next)
 	if err == nil && next > value {

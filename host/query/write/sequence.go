@@ -33,10 +33,15 @@ type Sequence struct {
 // Identity returns the declaration of the sequence.
 func (q Sequence) Identity() *ast.Identity { return q.Table.Columns[q.Column].Identity }
 
+// Maximum returns the last value that the sequence may reach. It may not fit its column.
+func (q Sequence) Maximum() int64 {
+	return q.Identity().Greatest(q.Table.Columns[q.Column].Type.Scalar.Bits())
+}
+
 // Greatest returns the last value that the sequence may reach and that fits its column.
 func (q Sequence) Greatest() int64 {
 	bits := q.Table.Columns[q.Column].Type.Scalar.Bits()
-	return min(q.Identity().Greatest(bits), math.MaxInt64>>(64-bits))
+	return min(q.Maximum(), math.MaxInt64>>(64-bits))
 }
 
 // id identifies the sequence in its cluster.

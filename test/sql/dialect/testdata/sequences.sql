@@ -53,6 +53,14 @@ INSERT INTO wide DEFAULT VALUES RETURNING *
 SELECT sequencename, data_type::text, start_value, min_value, max_value, increment_by, cycle, cache_size, last_value FROM pg_sequences WHERE sequencename NOT LIKE 'wide%' ORDER BY 1
 SELECT data_type::text, max_value FROM pg_sequences WHERE sequencename = 'wide_n_seq'
 SELECT sequence_name::text, data_type::text, maximum_value::text, increment::text FROM information_schema.sequences ORDER BY 1
+SELECT setval('small', 40000)
+ALTER SEQUENCE short RESTART WITH 40000
+ALTER TABLE wide ALTER n RESTART WITH 6
+CREATE SEQUENCE bad AS smallint MAXVALUE 100000
+CREATE SEQUENCE bad AS integer START 3000000000
+CREATE SEQUENCE bad START 10 MAXVALUE 5
+CREATE TABLE bad (id smallint GENERATED ALWAYS AS IDENTITY (START 40000))
+ALTER TABLE tags ADD bad int GENERATED ALWAYS AS IDENTITY (START 10 MAXVALUE 5)
 
 -- A sequence outlives a column that does not own it.
 CREATE SEQUENCE kept; CREATE TABLE k (n int, id bigint NOT NULL DEFAULT nextval('kept')); INSERT INTO k (n) VALUES (1), (2)
