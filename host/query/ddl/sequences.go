@@ -204,6 +204,9 @@ func (d *Draft) ApplyChange(r *Rewrite, names Names, c ast.TableChange) error {
 	identity.Unowned = part.Table.Labels[ast.LabelSequenceOwner] != OwnerLabel(TablePart{r.table, i})
 	if bits := free.Type.Scalar.Bits(); bits != r.table.Columns[i].Type.Scalar.Bits() {
 		identity.Bits = bits
+		if bits == 32 { // the parser reads the option AS integer as bigint
+			identity.Max = identity.Greatest(bits)
+		}
 	}
 	return r.setIdentity(i, identity, value.Span)
 }

@@ -61,6 +61,8 @@ CREATE SEQUENCE bad AS integer START 3000000000
 CREATE SEQUENCE bad START 10 MAXVALUE 5
 CREATE TABLE bad (id smallint GENERATED ALWAYS AS IDENTITY (START 40000))
 ALTER TABLE tags ADD bad int GENERATED ALWAYS AS IDENTITY (START 10 MAXVALUE 5)
+CREATE SEQUENCE medium AS integer; CREATE TABLE wider (id bigint DEFAULT nextval('medium'))
+SELECT setval('medium', 3000000000)
 
 -- A sequence outlives a column that does not own it.
 CREATE SEQUENCE kept; CREATE TABLE k (n int, id bigint NOT NULL DEFAULT nextval('kept')); INSERT INTO k (n) VALUES (1), (2)
