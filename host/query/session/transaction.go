@@ -113,7 +113,7 @@ type savepoint struct {
 	settings         *settings
 	writes           write.Transaction
 	queued, declared int
-	redefined        write.Reads
+	reads, redefined write.Reads
 	tableLocks       []tableLock
 	// preconditions is the length of that list.
 	preconditions  int
@@ -340,7 +340,7 @@ func (s *session) addSavepoint(ctx context.Context, name string) error {
 		name: name, settings: s.settings, writes: t.writes.Savepoint(), queued: len(t.queued), declared: s.declared,
 		number: s.lastSavepoint, writeSavepoint: t.writeSavepoint, early: len(t.early),
 		preconditions: len(t.preconditions), audited: len(t.audited.events), totalBytes: totalBytes,
-		redefined: slices.Clip(t.redefined), tableLocks: slices.Clip(t.tableLocks),
+		reads: t.reads, redefined: slices.Clip(t.redefined), tableLocks: slices.Clip(t.tableLocks),
 	})
 	return nil
 }
@@ -394,7 +394,7 @@ func (s *session) rollbackTo(ctx context.Context, name string) (int, error) {
 	defer t.audited.rollBack(s.config.Audit, p.audited)
 	t.writes.RollBackTo(p.writes)
 	t.writeSavepoint, t.preconditions = p.writeSavepoint, t.preconditions[:p.preconditions]
-	t.redefined = p.redefined
+	t.reads, t.redefined = t.reads.WithCopiesOf(p.reads), p.redefined
 	s.useSettings(p.settings)
 	s.closeCursors(p.declared)
 	if err := s.restoreDefinitions(ctx, &t.savepoints[i]); err != nil {

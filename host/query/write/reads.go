@@ -160,6 +160,22 @@ func (reads Reads) WithoutUncopied(table ident.Name) Reads {
 	return slices.DeleteFunc(slices.Clone(reads), func(r Read) bool { return r.Name() == table && !r.copied && !r.mayBeCopied })
 }
 
+// WithCopiesOf returns the reads after ROLLBACK TO, which has undone the copies since a savepoint with the reads
+// saved.
+func (reads Reads) WithCopiesOf(saved Reads) Reads {
+	reads = slices.Clone(reads)
+	for i, r := range reads {
+		var before Read
+		sameStorage := func(other Read) bool { return other.definition.Head().StoredAs() == r.definition.Head().StoredAs() }
+		if at := slices.IndexFunc(saved, sameStorage); at >= 0 {
+			before = saved[at]
+		}
+		reads[i].returned = r.returned || before.returned // WithoutUncopied may have removed the earlier read
+		reads[i].copied, reads[i].mayBeCopied = before.copied, before.mayBeCopied
+	}
+	return reads
+}
+
 // With returns the reads with a later one. The first read of a name is the one that can conflict.
 func (reads Reads) With(later Read) Reads {
 	i := slices.IndexFunc(reads, func(r Read) bool { return r.Name() == later.Name() })

@@ -21,6 +21,7 @@ func TestMigrationsAreIsolated(t *testing.T) {
 		"conflicts":   testCommitKeepsOtherChanges,
 		"inputs":      testQueuedStatementsKeepTheirInputs,
 		"compatible":  testCompatibleChangesCommit,
+		"retried":     testRetryAfterSavepoint,
 		"temporary":   testTemporaryViewsOfOthers,
 		"sequences":   testSequencesOutlastMigrations,
 		"races":       testSequencesDuringCommits,
@@ -164,6 +165,20 @@ func testCompatibleChangesCommit(t *testing.T, first, second *pgclient.Conn) {
 		}
 		second.Expect(c.query, c.want)
 	}
+}
+
+func testRetryAfterSavepoint(_ *testing.T, first, second *pgclient.Conn) {
+	const copies = "ALTER TABLE t ALTER n TYPE bigint"
+	first.Run("CREATE TABLE t (n int); CREATE TABLE u (n int); INSERT INTO t VALUES (1)")
+	first.Run("BEGIN; SAVEPOINT s; " + copies + "; ROLLBACK TO s")
+	second.Run("UPDATE t SET n = 2")
+	first.Expect(copies+"; COMMIT; SELECT n FROM t", "2")
+
+	// A copy from before the savepoint would lack the write.
+	first.Run("BEGIN; INSERT INTO u SELECT n FROM t; SAVEPOINT s; " + copies + "; ROLLBACK TO s")
+	second.Run("UPDATE t SET n = 3")
+	first.Run(copies + "; DROP TABLE t")
+	first.ExpectError("COMMIT", "40001")
 }
 
 func testTemporaryViewsOfOthers(_ *testing.T, first, second *pgclient.Conn) {
