@@ -93,8 +93,8 @@ func catalogCall(e *ast.SQLExpr, name string) []*ast.SQLExpr {
 	return e.Args
 }
 
-// sequenceArguments changes a query whose only column calls nextval, currval or setval, so that it selects the
-// arguments: a name and a column for findSequence, and for setval a value and whether that is used up.
+// sequenceArguments changes a query whose only column calls nextval, currval, lastval or setval, so that it selects
+// the arguments: a name and a column for findSequence, and for setval a value and whether that is used up.
 // It returns the names of the function and of the column, which are empty for any other query.
 func sequenceArguments(q *ast.Query) (function, column string) {
 	sel := q.Selects[0]
@@ -104,6 +104,8 @@ func sequenceArguments(q *ast.Query) (function, column string) {
 	item := sel.Items[0]
 	args := catalogCall(item.Expr, item.Expr.Text)
 	switch {
+	case item.Expr.IsCall("lastval") && len(args) == 0:
+		args = []*ast.SQLExpr{{Kind: ast.SQLString}}
 	case item.Expr.IsCall("currval") && len(args) == 1:
 	case item.Expr.IsCall("nextval") && len(args) == 1, item.Expr.IsCall("setval") && len(args) == 3:
 	case item.Expr.IsCall("setval") && len(args) == 2:
@@ -238,6 +240,14 @@ func (r sequenceRows) callRepeatedly(ctx context.Context, arguments []arrow.Arra
 
 func (r sequenceRows) call(ctx context.Context, arguments []arrow.Array, row int) (int64, error) {
 	s := r.session
+	if r.function == "lastval" {
+		value, known := s.drawn[s.lastDrawn]
+		if !known {
+			return 0, query.NewError(fault.CursorState, "this session has taken no value from a sequence",
+				"insert a row or call nextval first")
+		}
+		return value, nil
+	}
 	q, err := s.findSequence(ctx, strings.ReplaceAll(arguments[0].ValueStr(row), `"`, ""), arguments[1].ValueStr(row), false)
 	if err != nil {
 		return 0, err
@@ -271,13 +281,18 @@ func (r sequenceRows) call(ctx context.Context, arguments []arrow.Array, row int
 	}
 	err = s.txn.writes.SetNext(ctx, q, next)
 	if err == nil && next > value {
-		s.noteDrawn(id, value)
+		s.setCurrval(id, value)
 	}
 	return value, err
 }
 
 // noteDrawn implements query.Call.Drawn.
 func (s *session) noteDrawn(sequence string, last int64) {
+	s.lastDrawn = sequence
+	s.setCurrval(sequence, last)
+}
+
+func (s *session) setCurrval(sequence string, last int64) {
 	if s.drawn == nil {
 		s.drawn = map[string]int64{}
 	}

@@ -122,6 +122,8 @@ type session struct {
 	cursors        map[string]*cursor
 	// drawn has the result of currval, by write.Transaction.SequenceID.
 	drawn map[string]int64
+	// lastDrawn is the key in drawn of the result of lastval.
+	lastDrawn string
 	// declared counts the cursors that were ever declared.
 	declared int
 	// lastSavepoint counts the savepoints that were ever created.

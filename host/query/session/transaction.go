@@ -256,7 +256,7 @@ func (s *session) commitFencedWrites(ctx context.Context) error {
 	t.writes.BackdateTruncations(t.reads)
 	for copied, original := range t.writes.CopiedSequences {
 		if last, known := s.drawn[original]; known {
-			s.noteDrawn(copied, last)
+			s.setCurrval(copied, last)
 		}
 	}
 	fence, err := s.fenceFor(t.definitions, parseQueued(t.queued))
