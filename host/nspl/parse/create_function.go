@@ -68,6 +68,9 @@ func (p *parser) atFunctionTable() bool {
 	if !p.atSQLName() || !open.IsSign("(") || p.tok.IsWord(builtinTables...) {
 		return false
 	}
+	if p.tok.IsWord(RecordFunctions...) && p.beginsColumnDefinitions(p.tokenAfterParentheses(open)) {
+		return false
+	}
 	first := lex.After(p.src, open)
 	next := lex.After(p.src, lex.AsName(p.src, first))
 	switch {

@@ -89,7 +89,7 @@ func (p *parser) plainCall(start int, name string, args []*ast.SQLExpr) *ast.SQL
 			p.advance()
 		}
 		names = append(names, parameter)
-		args = append(args, p.sqlArgument())
+		args = append(args, p.callArgument())
 	})
 	if !slices.ContainsFunc(names, func(n ast.SQLName) bool { return n.Text != "" }) {
 		names = nil
@@ -126,6 +126,25 @@ func (p *parser) plainCall(start int, name string, args []*ast.SQLExpr) *ast.SQL
 	x.Distinct = distinct
 	x.Names = names
 	return x
+}
+
+// callArgument is sqlArgument, except that it returns `VARIADIC array` as the call variadic(array).
+func (p *parser) callArgument() *ast.SQLExpr {
+	if !p.is("VARIADIC") || !beginsVariadicArray(p.peek()) {
+		return p.sqlArgument()
+	}
+	start := p.tok.Span.Offset
+	p.advance()
+	return p.sqlNode(start, ast.SQLCall, "variadic", p.sqlExpr())
+}
+
+// beginsVariadicArray reports whether t, which follows the word VARIADIC, shows that this is no column.
+func beginsVariadicArray(t lex.Token) bool {
+	if t.Kind == lex.Word {
+		followsColumn := t.IsWord("FROM", "FOR", "ORDER", "IGNORE", "RESPECT", "PLACING", "TO")
+		return !followsColumn && sqlLevels[strings.ToUpper(t.Text)] == 0
+	}
+	return t.Kind == lex.String || t.Kind == lex.Parameter || t.Kind == lex.Backquoted
 }
 
 func containsColumns(x *ast.SQLExpr) bool {

@@ -41,7 +41,7 @@ var sqlLevels = map[string]int{
 	"<@": sqlLevelOther, "<->": sqlLevelOther, "<=>": sqlLevelOther, "~*": sqlLevelLike, "!~*": sqlLevelLike,
 	"~~": sqlLevelLike, "!~~": sqlLevelLike, "~~*": sqlLevelLike, "!~~*": sqlLevelLike, "~~~": sqlLevelLike,
 	"#>": sqlLevelOther, "#>>": sqlLevelOther, "#-": sqlLevelOther,
-	"?": sqlLevelOther, "?|": sqlLevelOther, "?&": sqlLevelOther,
+	"?": sqlLevelOther, "?|": sqlLevelOther, "?&": sqlLevelOther, "@?": sqlLevelOther, "@@": sqlLevelOther,
 	"+": sqlLevelAdd, "-": sqlLevelAdd, "*": sqlLevelMul, "/": sqlLevelMul, "//": sqlLevelMul, "%": sqlLevelMul,
 	"^": sqlLevelPower, "**": sqlLevelPower, "AT": sqlLevelZone, "COLLATE": sqlLevelZone,
 }
@@ -143,6 +143,8 @@ func (p *parser) infixOperator() string {
 		}
 	case p.tok.IsSign(">") && p.peek().IsSign(">") && p.peek().Trivia.Length == 0:
 		return ">>"
+	case p.tok.IsSign("@") && (p.peek().IsSign("@") || p.peek().IsSign("?")) && p.peek().Trivia.Length == 0:
+		return "@" + p.peek().Text
 	case p.tok.Kind == lex.Sign:
 		return p.tok.Text
 	}
@@ -158,7 +160,7 @@ func (p *parser) sqlInfix(start int, left *ast.SQLExpr, operator string) *ast.SQ
 	level := sqlLevels[operator]
 	name := cmp.Or(sqlSynonyms[operator], strings.ToLower(operator))
 	switch {
-	case operator == ">>":
+	case operator == ">>", operator == "@@", operator == "@?": // these are two tokens
 		p.advance()
 	case operator == "AT":
 		p.expect("TIME ZONE")

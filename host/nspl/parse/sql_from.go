@@ -97,7 +97,9 @@ func (p *parser) fromOperand() *ast.FromItem {
 	for {
 		p.restorePoint(item)
 		p.systemTime(item)
-		if alias := cmp.Or(p.alias(), prefix); alias.Text != "" {
+		if item.Call.IsCall(RecordFunctions...) && p.beginsColumnDefinitions(p.tok) {
+			p.columnDefinitions(item)
+		} else if alias := cmp.Or(p.alias(), prefix); alias.Text != "" {
 			if item.Join != nil {
 				item = &ast.FromItem{Query: &ast.Query{Node: item.Node, Selects: []*ast.Select{selectAll(item)}}}
 			}
@@ -122,6 +124,39 @@ func (p *parser) fromOperand() *ast.FromItem {
 		}
 		p.countOperand()
 	}
+}
+
+// RecordFunctions are PostgreSQL's functions whose columns the query defines, as in
+// `json_to_record(doc) AS r(id int)`. Each definition becomes a further argument of the call: a cast of the
+// column's name, which is marked as implied, to its type.
+var RecordFunctions = []string{"json_to_record", "jsonb_to_record", "json_to_recordset", "jsonb_to_recordset"}
+
+// beginsColumnDefinitions reports whether `[AS] [alias] (name type` begins at t.
+func (p *parser) beginsColumnDefinitions(t lex.Token) bool {
+	if t.IsWord("AS") {
+		t = lex.After(p.src, t)
+	}
+	if isSQLName(t) && !notAliases[strings.ToUpper(t.Text)] {
+		t = lex.After(p.src, t)
+	}
+	afterName := lex.After(p.src, lex.After(p.src, t))
+	return t.IsSign("(") && afterName.Kind != lex.Sign
+}
+
+// columnDefinitions parses the alias and the columns of one of the RecordFunctions.
+func (p *parser) columnDefinitions(item *ast.FromItem) {
+	p.skipWord("AS")
+	if !p.tok.IsSign("(") {
+		item.Alias = p.anySQLName(classNewName)
+	}
+	p.expectSign("(")
+	p.sqlList(func() {
+		name := p.anySQLName(classNewName)
+		key := p.sqlNode(name.Span.Offset, ast.SQLString, name.Text)
+		key.Implied = true
+		item.Call.Args = append(item.Call.Args, p.sqlCast(name.Span.Offset, "cast", key))
+	})
+	p.expectSign(")")
 }
 
 func (p *parser) systemTime(item *ast.FromItem) {
