@@ -28,6 +28,12 @@ var FloatOperators = map[string]func(r *builtin.Row, x, y float64) float64{
 	"sql_pg_acos":     arcCosine,
 	"sql_pg_atan":     func(r *builtin.Row, x, _ float64) float64 { return arcTangent(r, x, 1) },
 	"sql_pg_atan2":    arcTangent,
+	"sql_pg_sinh":     hyperbolic(math.Sinh, func(sinh, _ *big.Float) *big.Float { return sinh }),
+	"sql_pg_cosh":     hyperbolic(math.Cosh, func(_, cosh *big.Float) *big.Float { return cosh }),
+	"sql_pg_tanh":     hyperbolic(math.Tanh, func(sinh, cosh *big.Float) *big.Float { return sinh.Quo(sinh, cosh) }),
+	"sql_pg_asinh":    areaSine,
+	"sql_pg_acosh":    areaCosine,
+	"sql_pg_atanh":    areaTangent,
 }
 
 var outsideDomain = &builtin.Defect{Text: "the function is not defined for this argument"}

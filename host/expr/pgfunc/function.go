@@ -38,6 +38,9 @@ type Call struct {
 	searcher     *searcher
 	template     []templatePart
 	templateText string
+	// These also belong to the previous row, or are nil.
+	numberTemplate *numberTemplate
+	path           *compiledPath
 }
 
 // A Function is a kernel of compiled SQL, which is not called for rows with a null argument.
@@ -124,7 +127,24 @@ var Functions = []Function{
 	{Signature: "sql_pg_jsonb_delete(doc STRING, keys STRING) STRING", Text: onJSON(jsonbDelete)},
 	{Signature: "sql_pg_jsonb_strip_nulls(doc STRING) STRING", Text: onJSON(jsonbStripNulls)},
 	{Signature: "sql_pg_jsonb_edit(doc STRING, path STRING, value STRING, mode STRING) STRING", Text: onJSON(jsonbEdit)},
+	{Signature: "sql_pg_record_field(doc STRING, key STRING, category STRING) STRING OPTIONAL", Text: onJSON(recordField)},
+	{Signature: "sql_pg_json_pairs(doc STRING) STRING", Text: onJSON(jsonPairs)},
+	{Signature: "sql_pg_path_exists" + pathParameters + " STRING OPTIONAL", Text: onJSON(pathExists)},
+	{Signature: "sql_pg_path_match" + pathParameters + " STRING OPTIONAL", Text: onJSON(pathMatch)},
+	{Signature: "sql_pg_path_query" + pathParameters + " LIST<STRING>", List: onJSON(pathQuery)},
+	{Signature: "sql_pg_path_query_array" + pathParameters + " STRING", Text: onJSON(pathQueryArray)},
+	{Signature: "sql_pg_number_to_char(x STRING, template STRING, type STRING) STRING", Text: numberToChar},
+	{Signature: "sql_pg_to_number(s STRING, template STRING) STRING OPTIONAL", Text: toNumber},
+	{Signature: "sql_pg_zone_at(name STRING, t STRING, type STRING) STRING", Text: zoneAt},
+	{Signature: "sql_pg_checked_zone(name STRING) STRING", Text: checkedZone},
+	{Signature: "sql_pg_trim_bytes(hex STRING, unwanted STRING, sides STRING) STRING", Text: trimBytes},
+	{Signature: "sql_pg_get_bits(hex STRING, position I64, unit STRING) STRING", Text: getBits},
+	{Signature: "sql_pg_set_bits(hex STRING, position I64, value I64, unit STRING) STRING", Text: setBits},
+	{Signature: "sql_pg_count_bits(hex STRING) STRING", Text: countBits},
+	{Signature: "sql_pg_float_bytes(x STRING, type STRING) STRING", Text: floatBytes},
 }
+
+const pathParameters = "(doc STRING, path STRING, variables STRING, silent STRING)"
 
 func listOf(texts []string) []*string {
 	list := make([]*string, len(texts))

@@ -17,6 +17,7 @@ func FuzzFunctions(f *testing.F) {
 		{`{"a": [1e3, "\ud83d\ude00"]}`, "{a,-1}", "null"}, {"ab", "(a)(b){0}", `\2`}, {"é", `[^\w]*`, ""},
 		{"1.5 mons 02:03", "interval", ""}, {"2026-03-01T09:30+01", "timestamptz", "Asia/Tokyo"}, {"%2$-3L", `{"\"",NULL}`, ""},
 		{"2026-03-01 9:30", `YYYY-MM-DD" "FMHHth`, "UTC"}, {"1.5", "2.5", "power"},
+		{`{"a": [1, "x"]}`, `strict $.** ? (@[last - $n] like_regex "x").size()`, `{"n": 0}`}, {"-1,2.5", `FM9G0D9"é"MI`, ""},
 	} {
 		f.Add(seed[0], seed[1], seed[2], int64(-1))
 	}

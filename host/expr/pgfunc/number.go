@@ -179,13 +179,15 @@ func squareRoot(c *Call) (string, error) {
 }
 
 // fixedFloat rounds a float8 to some decimal places for to_char, which shows only 15 of its digits.
-func fixedFloat(c *Call) (string, error) {
+func fixedFloat(c *Call) (string, error) { return roundFloat(c.Args[0], c.Ints[1]) }
+
+func roundFloat(number string, places int64) (string, error) {
 	const maxDigits = 15
-	x, err := strconv.ParseFloat(c.Args[0], 64)
-	if err != nil || c.Ints[1] < 0 || c.Ints[1] >= maxDigits || !(math.Abs(x)+1 < math.Pow10(maxDigits-int(c.Ints[1]))) {
+	x, err := strconv.ParseFloat(number, 64)
+	if err != nil || places < 0 || places >= maxDigits || !(math.Abs(x)+1 < math.Pow10(maxDigits-int(places))) {
 		return "", errRange
 	}
-	text := strconv.FormatFloat(x, 'f', int(c.Ints[1]), 64)
+	text := strconv.FormatFloat(x, 'f', int(places), 64)
 	if strings.TrimRight(text, "0.") == "-" { // a numeric cannot keep that sign
 		return "", errRange
 	}

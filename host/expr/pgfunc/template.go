@@ -79,11 +79,15 @@ func (p templatePart) number(n int) string {
 	if p.unpadded && !p.isFraction() {
 		width = 0
 	}
-	suffix := "th"
+	return fmt.Sprintf("%0*d%s", width, n, inCaseOf(p.ordinal, ordinalSuffix(n)[:len(p.ordinal)]))
+}
+
+// ordinalSuffix returns the English suffix of a number that is not negative, such as nd for 22.
+func ordinalSuffix(n int) string {
 	if n%10 < 4 && n%100/10 != 1 {
-		suffix = [...]string{"th", "st", "nd", "rd"}[n%10]
+		return [...]string{"th", "st", "nd", "rd"}[n%10]
 	}
-	return fmt.Sprintf("%0*d%s", width, n, inCaseOf(p.ordinal, suffix[:len(p.ordinal)]))
+	return "th"
 }
 
 // name prints the value of any other field, padded to a width.

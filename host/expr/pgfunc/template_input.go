@@ -44,6 +44,14 @@ func toTimestamp(c *Call) (string, error) {
 	if r.err != nil || !validDay || !validClock {
 		return "", cmp.Or(r.err, errMismatch)
 	}
+	if r.has("precision") {
+		// A half is rounded away from the year 2000, and to_date ignores a carry into the next day.
+		unit := time.Duration(powerOfTen(9 - r.values["precision"]))
+		if clock%unit == unit/2 && day.Year() <= 2000 || clock.Round(unit) == 24*time.Hour {
+			return "", invalid("the template has too few decimal places for this time; write US instead of FF")
+		}
+		clock = clock.Round(unit)
+	}
 	text := day.Add(clock).Format(timestampLayout)
 	if r.has("TZH") || r.has("TZM") {
 		text += fmt.Sprintf("%c%02d:%02d", cmp.Or(r.values["sign"], '+'), r.values["TZH"], r.values["TZM"])
@@ -112,7 +120,7 @@ func (r *templateReader) readField(p templatePart, beforeDigits bool) {
 		}
 		r.readNumber(p, beforeDigits)
 	case "YYYY", "YYY", "YY", "Y", "IYYY", "IYY", "IY", "I", "Q", "MM", "IW", "DDD", "IDDD", "DD", "ID",
-		"HH24", "HH12", "HH", "MI", "SS", "MS", "US", "TZM":
+		"HH24", "HH12", "HH", "MI", "SS", "MS", "US", "TZM", "SSSS", "SSSSS", "FF1", "FF2", "FF3", "FF4", "FF5", "FF6":
 		r.readNumber(p, beforeDigits)
 	default:
 		r.err = errTemplate
@@ -135,6 +143,13 @@ func (r *templateReader) readName(names []string, abbreviated bool) int {
 
 func (r *templateReader) readNumber(p templatePart, beforeDigits bool) {
 	digits, width := leadingDigits(r.rest), cmp.Or(fieldWidths[p.field], 2)
+	if strings.HasPrefix(p.field, "FF") && !beforeDigits { // further digits are rounded away
+		width = fieldWidths["US"]
+	}
+	if strings.HasPrefix(p.field, "SSSS") && beforeDigits {
+		r.err = errTemplate
+		return
+	}
 	fixed := beforeDigits && !p.unpadded && p.ordinal == ""
 	if fixed && len(digits) > width {
 		digits = digits[:width]
@@ -154,6 +169,13 @@ func (r *templateReader) readNumber(p templatePart, beforeDigits bool) {
 		}
 	case "MS", "US":
 		n *= powerOfTen(6 - len(digits))
+	case "FF1", "FF2", "FF3", "FF4", "FF5", "FF6":
+		key, n = "US", n*powerOfTen(6-len(digits))
+		r.set("precision", fieldWidths[p.field])
+	case "SSSS", "SSSSS":
+		r.set("HH24", n/3600)
+		r.set("MI", n/60%60)
+		key, n = "SS", n%60
 	case "HH", "HH12":
 		key = "HH24"
 		r.set("HH12", n)

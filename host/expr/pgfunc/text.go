@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"unicode"
 
@@ -104,8 +105,25 @@ func quoted(text string) string {
 	return literal
 }
 
-// formatPart matches plain text, or a placeholder with its position, width and type.
-var formatPart = regexp.MustCompile(`^(?:[^%]+|%%|%(?:([1-9]\d?)\$)?(-?[1-9]\d{0,2})?([sIL]))`)
+// formatPart matches plain text, or a placeholder with its position, minus, width, the position of
+// a width that is written as *, and type.
+var formatPart = regexp.MustCompile(
+	`^(?:[^%]+|%%|%(?:([1-9]\d?)\$)?(-?)([1-9]\d{0,2}|\*(?:([1-9]\d?)\$)?)?([sIL]))`)
+
+// formatWidth reads the value for a width that is written as *. A null counts as 0.
+func formatWidth(values []*string, position int) (int, error) {
+	const maxWidth = 999
+	if position > len(values) {
+		return 0, errTooFewValues
+	}
+	width, err := strconv.Atoi(*cmp.Or(values[position-1], new("0")))
+	if err != nil || width < -maxWidth || width > maxWidth {
+		return 0, invalid("a width must be an integer from -999 to 999")
+	}
+	return width, nil
+}
+
+var errTooFewValues = invalid("there are more placeholders than values")
 
 // format fills a template with the elements of an array.
 func format(c *Call) (string, error) {
@@ -120,29 +138,41 @@ func format(c *Call) (string, error) {
 			return "", invalid("the supported placeholders are %s, %I and %L, with a position and a width")
 		}
 		rest = rest[len(part[0]):]
-		if part[3] == "" {
+		kind := part[5]
+		if kind == "" {
 			c.Write([]byte(strings.TrimPrefix(part[0], "%")))
 			continue
 		}
 
-		// A placeholder without a position follows the previous one.
+		// A width or a value without a position follows the previous one.
+		width := digitsValue(part[3])
+		if strings.HasPrefix(part[3], "*") {
+			position = cmp.Or(digitsValue(part[4]), position+1)
+			width, err = formatWidth(values, position)
+			if err != nil {
+				return "", err
+			}
+		}
+		if part[2] == "-" {
+			width = min(width, -width)
+		}
 		position = cmp.Or(digitsValue(part[1]), position+1)
 		text := ""
 		switch {
 		case position > len(values):
-			return "", invalid("there are more placeholders than values")
-		case values[position-1] != nil && part[3] == "L":
+			return "", errTooFewValues
+		case values[position-1] != nil && kind == "L":
 			text = quoted(*values[position-1])
-		case values[position-1] != nil && part[3] == "I":
+		case values[position-1] != nil && kind == "I":
 			text = QuoteName(*values[position-1])
-		case part[3] == "I":
+		case kind == "I":
 			return "", invalid("an identifier cannot be null")
 		case values[position-1] != nil:
 			text = *values[position-1]
-		case part[3] == "L":
+		case kind == "L":
 			text = "NULL"
 		}
-		c.Write(fmt.Appendf(nil, "%*s", digitsValue(part[2]), text))
+		c.Write(fmt.Appendf(nil, "%*s", width, text))
 	}
 	return "", nil
 }

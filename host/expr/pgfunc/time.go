@@ -66,6 +66,8 @@ type timeScanner struct {
 	zone    string
 	offset  time.Duration
 	hasZone bool
+	// abbreviation replaces zone if it is one of the changedAbbreviations.
+	abbreviation string
 }
 
 // accept consumes a token, unless a digit or punctuation continues it.
@@ -146,6 +148,9 @@ func (s *timeScanner) addWord(word string) (valid bool) {
 		return !s.clockOnly && !s.bc
 	case s.hasZone, s.date == nil && strings.Contains(word, "/"): // the offset of a place depends on the date
 		return false
+	case IsChangedAbbreviation(word):
+		s.abbreviation, s.hasZone = word, true
+		return !s.clockOnly
 	default:
 		zone, err := FindZone(word)
 		s.zone, s.hasZone = zone, true
@@ -267,6 +272,12 @@ func normalizeTimestamp(text, typeName, zone string) (string, error) {
 		return day.Format(time.DateOnly), nil
 	case typeName == "timestamp":
 		return day.Add(clock).Format(timestampLayout), nil
+	case s.abbreviation != "":
+		offset, err := abbreviationOffset(s.abbreviation, day.Add(clock), true)
+		if err != nil {
+			return "", err
+		}
+		s.zone = offset
 	}
 	return LoadZone(s.zone).Instant(day.Add(clock - s.offset)).UTC().Format(timestampLayout), nil
 }

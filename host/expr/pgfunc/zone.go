@@ -25,6 +25,8 @@ var zoneAbbreviations = map[string]string{
 	"HST": "-10", "AKST": "-9", "AKDT": "-8", "PST": "-8", "PDT": "-7", "MST": "-7", "MDT": "-6", "CST": "-6", "CDT": "-5",
 	"EST": "-5", "EDT": "-4", "AST": "-4", "ADT": "-3", "WET": "+0", "BST": "+1", "CET": "+1", "MET": "+1", "CEST": "+2",
 	"EET": "+2", "EEST": "+3", "JST": "+9", "KST": "+9", "AEST": "+10", "AEDT": "+11", "NZST": "+12", "NZDT": "+13",
+	"NST": "-3:30", "NDT": "-2:30", "BRT": "-3", "BRST": "-2", "WAT": "+1", "SAST": "+2", "EAT": "+3", "MSD": "+4",
+	"PKT": "+5", "ICT": "+7", "HKT": "+8", "AWST": "+8", "ACST": "+9:30", "ACDT": "+10:30",
 }
 
 // FindZone translates the name of a time zone in a value or in AT TIME ZONE to one for sqltime.FindZone,
