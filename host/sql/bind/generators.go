@@ -12,6 +12,7 @@ import (
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
 	"github.com/nervix-go/nervix/host/nspl/ast"
+	"github.com/nervix-go/nervix/host/nspl/parse"
 	"github.com/nervix-go/nervix/host/sql/plan"
 	"github.com/nervix-go/nervix/host/sql/scalar"
 )
@@ -64,6 +65,8 @@ func (b *Binder) tableFunction(item *ast.FromItem, around enclosing) *scope {
 	case e.Names != nil || e.Distinct:
 		b.Fail(fault.SQLUnsupported, "options of the table function "+c.name+" are not supported",
 			"remove them; UNNEST takes options in SELECT")
+	case b.Dialect.Postgres && e.IsCall(parse.RecordFunctions...):
+		s.bindings = c.recordColumns(e)
 	case b.isCatalogTable(e):
 		values = c.catalogTable(s, e)
 	case b.Dialect.Postgres && scalar.ReturnsSet(e.Text):

@@ -227,6 +227,9 @@ func (c *clause) postgresCall(e *ast.SQLExpr) *plan.Expr {
 		return c.PostgresFunction(name, c.intervalArguments(e)...)
 	case e.Names != nil || e.Distinct || e.Filter != nil || e.OrderBy != nil || e.IgnoreNulls:
 		c.RejectInPostgres("this form of a call of "+name, "pass only arguments, by position")
+	case len(e.Args) > 0 && isVariadicArray(e.Args[len(e.Args)-1]):
+		last := len(e.Args) - 1
+		return c.PostgresVariadic(name, c.expressions(slices.Concat(e.Args[:last], e.Args[last].Args))...)
 	case scalar.ReturnsSet(name):
 		return c.postgresSetValue(e)
 	case name == "list_slice" && e.Callee.Text == "" && len(e.Args) == 3:
@@ -243,6 +246,9 @@ func (c *clause) postgresCall(e *ast.SQLExpr) *plan.Expr {
 	}
 	return c.callWithSources(c.PostgresFunction, name, c.arguments(e))
 }
+
+// isVariadicArray reports whether an argument is `VARIADIC array`, which parses as a call.
+func isVariadicArray(e *ast.SQLExpr) bool { return e.IsCall("variadic") && len(e.Args) == 1 }
 
 // postgresForms has the name of each operator or special form that the parser reduces to a call.
 var postgresForms = map[string]string{

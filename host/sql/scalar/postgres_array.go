@@ -46,7 +46,7 @@ func init() {
 // pgSetFunctions return a row for each element of the list that PostgresFunction builds for them.
 var pgSetFunctions = strings.Fields("generate_series regexp_split_to_table string_to_table json_each jsonb_each " +
 	"json_each_text jsonb_each_text json_array_elements jsonb_array_elements json_array_elements_text " +
-	"jsonb_array_elements_text json_object_keys jsonb_object_keys regexp_matches generate_subscripts")
+	"jsonb_array_elements_text json_object_keys jsonb_object_keys regexp_matches generate_subscripts jsonb_path_query")
 
 // ReturnsSet reports whether a function of PostgreSQL's dialect returns rows. PostgresFunction then
 // builds a list of them.

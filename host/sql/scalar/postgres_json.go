@@ -42,6 +42,7 @@ func init() {
 		{"#- jsonb_delete_path(jsonb, text[]) jsonb", pgKernel("jsonb_edit", "null", "delete")},
 		{"jsonb_set(jsonb, text[], jsonb) jsonb", pgKernel("jsonb_edit", "true")},
 		{"jsonb_set(jsonb, text[], jsonb, bool) jsonb", pgKernel("jsonb_edit")},
+		{"jsonb_set_lax(jsonb, text[], jsonb, bool=t, text=use_json_null) jsonb", computedOnce(pgJSONSetLax)},
 		{"jsonb_insert(jsonb, text[], jsonb, bool=f) jsonb", computedOnce(pgJSONInsert)},
 		{"jsonb_pretty(jsonb) text", pgKernel("jsonb_pretty")},
 		{"jsonb_strip_nulls(jsonb) jsonb", pgKernel("jsonb_strip_nulls")},
@@ -124,6 +125,46 @@ func pgJSONDeleteElement(b *Builder, args []*plan.Expr) *plan.Expr {
 func pgJSONInsert(b *Builder, args []*plan.Expr) *plan.Expr {
 	mode := plan.OnlyIf(plan.IsNotNull(args[3]), plan.Case(args[3], plan.String("after"), plan.String("before")))
 	return pgKernel("jsonb_edit")(b, append(args[:3:3], mode))
+}
+
+// pgJSONSetLax is jsonb_set, except that its last argument says what a new value of null means.
+func pgJSONSetLax(b *Builder, args []*plan.Expr) *plan.Expr {
+	set := func(value *plan.Expr) *plan.Expr {
+		return b.PostgresFunction("jsonb_set", args[0], args[1], value, args[3])
+	}
+	var withoutValue *plan.Expr
+	switch b.pgOption(args[4], "use_json_null delete_key return_target") {
+	case "use_json_null":
+		return set(b.PostgresFunction("coalesce", args[2], b.String("null")))
+	case "delete_key":
+		withoutValue = b.PostgresFunction("#-", args[0], args[1])
+	default:
+		withoutValue = args[0]
+	}
+	given := plan.And(plan.IsNotNull(args[1]), plan.IsNotNull(args[3]))
+	return plan.OnlyIf(given, plan.Case(plan.IsNull(args[2]), withoutValue, set(args[2])))
+}
+
+// PostgresSingleDocument returns a list whose one element is a document of the type "json" or "jsonb".
+func (b *Builder) PostgresSingleDocument(typeName string, document *plan.Expr) *plan.Expr {
+	if given := pgTypeOf(document.Type); !given.coercesTo(pgType(typeName)) {
+		b.Fail(fault.SQLType, "expected "+typeName+", found "+string(given), castHint)
+	}
+	return b.pgArray([]*plan.Expr{b.pgCoerce(document, pgType(typeName))})
+}
+
+// PostgresRecordField returns the text from which json_to_record reads a column of some type.
+func (b *Builder) PostgresRecordField(object *plan.Expr, key string, column plan.Type) *plan.Expr {
+	category := "scalar"
+	switch t := pgTypeOf(column); {
+	case t == pgRecord, t.isArray() && t.element().isJSON():
+		b.RejectInPostgres("a column definition of type "+string(t), "write jsonb")
+	case t.isArray():
+		category = "array"
+	case t.isJSON():
+		category = "json"
+	}
+	return pgKernel("record_field", key, category)(b, []*plan.Expr{object})
 }
 
 func pgJSONOf(b *Builder, args []*plan.Expr) *plan.Expr { return b.pgToJSON(args[0]) }

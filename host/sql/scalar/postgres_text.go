@@ -59,6 +59,7 @@ func init() {
 		{"quote_nullable(any) text", pgQuoteNullable},
 		{"to_char(T, text) text for int4 int8 numeric float8", pgNumberToChar},
 		{"to_char(float4, text)", nil},
+		{"to_number(text, text)", pgToNumber},
 		{"to_hex(T) text for int4 int8", pgHex},
 		{"md5(T) text for text bytea", sameAs("md5")},
 		{"sha256(bytea) bytea", pgSHA256},
@@ -143,21 +144,42 @@ var numberTemplate = regexp.MustCompile(`^(FM)?(S?)([09]+(?:,[09]+)*(?:\.([09]+)
 var unitTemplate = regexp.MustCompile(`^(FM|fm)?([$€£¥]?)(.*?)(%?)$`)
 
 func pgNumberToChar(b *Builder, args []*plan.Expr) *plan.Expr {
-	template := b.literalText(b.literalArguments(args[1], plan.String("9")))
-	parts := unitTemplate.FindStringSubmatch(template)
-	if parts == nil || parts[2] == "" && parts[4] == "" || strings.ContainsAny(parts[3], "SMP") {
-		return b.pgDigits(args[0], template)
+	template := b.Fold(b.literalArguments(args[1], plan.String("9")))
+	if template.Op == plan.OpLiteral {
+		if text := b.pgCommonTemplate(args[0], template.Text); text != nil {
+			return text
+		}
 	}
-	return b.Operator("||", plan.String(parts[2]), b.pgDigits(args[0], parts[1]+parts[3]), plan.String(parts[4]))
+	b.checkSeparators(template)
+	return b.Call("sql_pg_number_to_char", b.fullText(args[0]), template, plan.String(string(pgTypeOf(args[0].Type))))
 }
 
-// pgDigits is to_char for a numberTemplate.
+func pgToNumber(b *Builder, args []*plan.Expr) *plan.Expr {
+	b.checkSeparators(args[1])
+	return b.pgCoerce(pgKernel("to_number")(b, args), "numeric")
+}
+
+// pgCommonTemplate is to_char for a numberTemplate with a unit or without, and returns nil for other templates.
+// The stored plans of views compute these with the kernel of DuckDB's dialect.
+func (b *Builder) pgCommonTemplate(x *plan.Expr, template string) *plan.Expr {
+	parts := unitTemplate.FindStringSubmatch(template)
+	if parts == nil || parts[2] == "" && parts[4] == "" || strings.ContainsAny(parts[3], "SMP") {
+		return b.pgDigits(x, template)
+	}
+	digits := b.pgDigits(x, parts[1]+parts[3])
+	if digits == nil {
+		return nil
+	}
+	return b.Operator("||", plan.String(parts[2]), digits, plan.String(parts[4]))
+}
+
+// pgDigits is pgCommonTemplate without a unit.
 func (b *Builder) pgDigits(x *plan.Expr, template string) *plan.Expr {
 	b.checkSeparators(plan.String(template))
 	template = strings.NewReplacer("G", ",", "D", ".", "fm", "FM").Replace(template)
 	match := numberTemplate.FindStringSubmatch(template)
 	if match == nil || match[2] != "" && match[5] != "" {
-		b.RejectInPostgres("this template of to_char", "write one such as FM9,990.00")
+		return nil
 	}
 	unsigned, places := match[1]+match[3], len(match[4])
 	if x.Is(types.F64) {

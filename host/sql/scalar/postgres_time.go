@@ -58,6 +58,7 @@ func init() {
 		{"make_time(int4, int4, float8)", pgFromFields("time", "::")},
 		{"make_timestamp(int4, int4, int4, int4, int4, float8)", pgFromFields("timestamp", "--T::")},
 		{"make_timestamptz(int4, int4, int4, int4, int4, float8)", pgFromFields("timestamptz", "--T::")},
+		{"make_timestamptz(int4, int4, int4, int4, int4, float8, text)", pgFromFieldsInZone},
 		{"make_interval(int4=0, int4=0, int4=0, int4=0, int4=0, int4=0, float8=0) interval", pgMakeInterval},
 		{"make_date(int4, int4, int4) date", sameAs("make_date")},
 		{"to_timestamp(float8) timestamptz", pgFromEpoch},
@@ -266,11 +267,16 @@ func pgBin(b *Builder, args []*plan.Expr) *plan.Expr {
 }
 
 func pgAtTimeZone(b *Builder, args []*plan.Expr) *plan.Expr {
-	zone := pgKernel("zone")(b, args[:1])
+	convert := b.toLocal
 	if args[1].Type.Logical == plan.LocalTime {
-		return b.fromLocal(args[1], zone)
+		convert = b.fromLocal
 	}
-	return b.toLocal(args[1], zone)
+	if args[0].Op != plan.OpLiteral || !pgfunc.IsChangedAbbreviation(args[0].Text) {
+		return convert(args[1], pgKernel("zone")(b, args[:1]))
+	}
+	return b.let(args[1], func(t *plan.Expr) *plan.Expr {
+		return convert(t, b.Call("sql_pg_zone_at", args[0], b.plainText(t), plan.String(string(pgTypeOf(t.Type)))))
+	})
 }
 
 // pgAge subtracts the fields of two local times. Their instants decide the sign, which in a repeated
@@ -343,6 +349,11 @@ func pgFromFields(t pgType, separators string) buildFunc {
 		}
 		return b.pgCoerce(b.Operator("||", parts...), t)
 	}
+}
+
+func pgFromFieldsInZone(b *Builder, args []*plan.Expr) *plan.Expr {
+	args[6] = pgKernel("checked_zone")(b, args[6:])
+	return pgFromFields("timestamptz", "--T:: ")(b, args)
 }
 
 func pgFromTemplate(t pgType) buildFunc {

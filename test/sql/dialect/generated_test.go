@@ -62,7 +62,8 @@ const (
 // meaningfulTexts replaces the texts for some parameters, by function and position.
 var meaningfulTexts = map[string]string{
 	"date_part 0": units, "extract 0": units, "date_trunc 0": units, "date_trunc 2": zones, "timezone 0": zones,
-	"to_char 1": templates + ";999;FM9,990.00;0009.9;FM99.99;9,999.99;FM9.09;S9G999D9;99MI;FM99PR",
+	"to_char 1":   templates + ";999;FM9,990.00;0009.9;FM99.99;9,999.99;FM9.09;S9G999D9;99MI;FM99PR",
+	"to_number 0": "12; -7;1,234.5;<3>;.5-", "to_number 1": "999;9G999D99;99PR;9.9S",
 	"to_date 1": "YYYY-MM-DD;YYYYMMDD", "to_timestamp 1": templates,
 	"to_date 0": "2024-02-29;2024-2-3;2023-02-29;20240105", "to_timestamp 0": "2024-02-29;2024-03-31 02:30",
 	"encode 1": "hex;base64;escape", "decode 1": "hex;base64", "decode 0": "00ff;YWJj;YQ==;YQ;0",
@@ -234,11 +235,14 @@ var forAggregates = strings.NewReplacer("1.50", "1.5", "1e308", "1e100", "24 hou
 // growing lists the functions that get only small numbers, because their result grows with them.
 var growing = []string{"repeat", "lpad", "rpad", "generate_series", "factorial"}
 
+// hyperbolic lists functions whose result is the nearest float here, but not in PostgreSQL's C library.
+var hyperbolic = []string{"sinh", "cosh", "tanh", "asinh", "acosh", "atanh"}
+
 // sameQuotient reports whether two results whose last digits may differ agree to 15 digits or 16 places.
 func sameQuotient(f form, got, want answer) bool {
 	isSpread := strings.HasPrefix(f.name, "var") || strings.HasPrefix(f.name, "stddev")
 	divides := (f.name == "/" || f.name == "avg") && got.values[0] == fmt.Sprint(numericOID)
-	rounds := strings.HasPrefix(f.name, "log") || f.name == "percentile_cont"
+	rounds := strings.HasPrefix(f.name, "log") || f.name == "percentile_cont" || slices.Contains(hyperbolic, f.name)
 	if !divides && !isSpread && !rounds || want.err != nil || got.values[0] != want.values[0] {
 		return false
 	}

@@ -18,7 +18,7 @@ import (
 func TestStatements(t *testing.T) {
 	scripts := []string{
 		"statements", "constraints", "definitions", "schemas", "names", "spellings", "functions", "numerics", "views",
-		"computed", "sequences", "enums", "routines", "timestamps", "migrations",
+		"computed", "sequences", "enums", "routines", "timestamps", "migrations", "jsonpath",
 	}
 	for _, name := range scripts {
 		t.Run(name, func(t *testing.T) { runScript(t, "testdata/"+name+".sql") })

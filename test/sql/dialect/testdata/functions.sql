@@ -90,3 +90,24 @@ SELECT (SELECT sum((SELECT max(id) FROM stays)) FROM points) FROM stays
 -- A "char" is one byte.
 SELECT '\101'::"char", '\377'::"char"::text, '\000'::"char"::text, 'é'::"char", '\9'::"char", ''::"char"
 SELECT s::"char"::text FROM (VALUES ('\101'), ('é'), ('xyz'), (NULL)) v(s)
+
+-- Templates of numbers.
+SELECT to_char(n, '"No." 9G990D99MI'), to_char(n, 'FM999,999.00 "USD"'), to_char(n, 'S$9 999'), to_char(n, 'SG9999th'), to_char(n, '$999PR') FROM unnest(ARRAY[0, -0.004, 0.5, 22, -1234.567]) n
+SELECT to_char(12.5::float8, t) FROM unnest(ARRAY['099.9 €', 'FM99.99PL', '9.9', '']) t
+!SELECT to_char(1, 'L9')
+SELECT to_number('-1,234.50', '9G999D99'), to_number('<12>', '99PR'), to_number('$7.5-', 'L9.99S'), to_number('3rd', '9th'), to_number('1', '')
+!SELECT to_number('12345', '99.99')
+!SELECT to_number('none', '9999')
+SELECT format('[%*s] [%-*s] [%2$*3$L]', 4, 'a', -3, 'b')
+
+SELECT to_timestamp('2026-03-01 09:30:15.678', 'YYYY-MM-DD HH24:MI:SS.FF2'), to_timestamp('2026-03-01 3661', 'YYYY-MM-DD SSSS')
+SELECT make_timestamptz(2026, 7, 1, 9, 30, 1.5, z) FROM unnest(ARRAY['+2', '-03:30', 'Asia/Tokyo', 'UTC+3', 'HKT', 'MSK']) z
+!SELECT make_timestamptz(2026, 7, 1, 9, 30, 0, 'pm')
+SELECT timestamptz '2012-06-01 12:00 MSK', t AT TIME ZONE 'msk', t::timestamp AT TIME ZONE 'SGT' FROM unnest(ARRAY[timestamptz '2013-01-01Z', '2026-01-01Z', 'infinity']) t
+!SELECT timestamptz '2005-07-01 12:00 MSK'
+
+SELECT sinh(1), cosh(-1), tanh(1), asinh(1), round(acosh(2)::numeric, 9), round(atanh(0.5)::numeric, 9), sinh(1000), tanh('-infinity')
+!SELECT acosh(0.5)
+SELECT get_byte(b, 1), get_bit(b, 9), set_byte(b, 0, 511), set_bit(b, 23, 1), bit_count(b), btrim(b, '\x00'), overlay(b PLACING '\xabcd' FROM 2 FOR 1) FROM (SELECT '\x007e00'::bytea) v(b)
+SELECT float4send(-1.5), float8send(0.1)
+!SELECT get_byte('\x00', 1)

@@ -14,7 +14,7 @@ SELECT format('%s is %L', true, 'it''s'), regexp_replace('abab', 'a|ab', '-', 'g
 SELECT (1, NULL) = (1, NULL), (1, 2) < (1, 3), (1, NULL) IS NOT NULL, NOT (1, NULL) IS NULL, (1, 2) IN ((1, 2), (3, 4))
 SELECT 1 = ANY (NULL::int[]), 1 <> ALL ('{2,3}'), ARRAY(SELECT generate_series(1, 3)), true IS TRUE
 SELECT 'a'::char(3)
-!SELECT sinh(1)
+!SELECT sind(1)
 !SELECT 'ab' LIKE 'a\'
 !SELECT sum(1e308::float8) FROM generate_series(1, 2)
 !SELECT '1.5'::interval day
