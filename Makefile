@@ -127,7 +127,7 @@ SEQUENTIAL = \
   $(addprefix ./host/, aggregate/... arrowipc clock clock/timekeeper/authority cluster/placement cluster/schedule/... \
     cluster/seeds codec/... control/planner/... engine/lifecycle nspl/... observe/describe observe/inspect/picture registry/... \
     storage/expiry storage/keyed/... wire/...) \
-  $(addprefix ./host/, expr expr/builtin expr/calendar expr/loop expr/nested expr/scan expr/sqlfunc expr/sqltime \
+  $(addprefix ./host/, expr expr/builtin expr/calendar expr/loop expr/nested expr/pgfunc expr/scan expr/sqlfunc expr/sqltime \
     model/... sql/...) \
   $(addprefix ./host/flow/, branch exactlyonce origin relay/remote/channel) \
   $(addprefix ./host/kernel/, archive backoff decimal fault ident lineage secret sorted types vtime) \

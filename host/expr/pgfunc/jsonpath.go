@@ -44,11 +44,20 @@ const (
 // maxPathItems bounds the items of one operand or result.
 const maxPathItems = 1 << 20
 
+// An evaluation may visit this many items, and more for each byte of its document and variables. Without a
+// bound, a short path such as $[0,0][0,0].. would double its work with each step.
+const (
+	basePathVisits    = 1 << 20
+	pathVisitsPerByte = 16
+)
+
 var (
 	// errPathData is the only error that conditions and silent calls suppress.
 	errPathData = invalid("the JSON document lacks a part that the path needs, or has one of another type")
 	// errPathFound ends a search at its first item.
 	errPathFound = errors.New("found")
+
+	errPathWork = invalid("the JSON path visits the same items too often; use a more selective path")
 )
 
 // A pathState belongs to the evaluation of a path for one document.
@@ -60,6 +69,18 @@ type pathState struct {
 	root, variables *jsonValue
 	// current is the item @ of the innermost filter, and last the greatest index of the innermost subscript.
 	current, last *jsonValue
+	// visitsLeft is the number of items that steps and comparisons may still visit.
+	visitsLeft int
+}
+
+// visit accounts for one item, and for some work on it in the unit of builtin.Row.Spend.
+func (s *pathState) visit(work int) error {
+	s.call.Spend(work)
+	s.visitsLeft--
+	if s.visitsLeft < 0 {
+		return errPathWork
+	}
+	return nil
 }
 
 // missing returns the outcome of a step that does not find its part.
@@ -118,7 +139,9 @@ func jsonStringOf(text string) *jsonValue {
 func (x pathExpr) then(step pathStep) pathExpr {
 	return func(s *pathState, emit pathSink) error {
 		return x(s, func(item *jsonValue) error {
-			s.call.Spend(1 + len(item.parts))
+			if err := s.visit(1 + len(item.parts)); err != nil {
+				return err
+			}
 			return step(s, item, emit)
 		})
 	}
@@ -305,7 +328,9 @@ func anyPair(left, right pathExpr, test func(x, y *jsonValue) pathTruth) pathCon
 		result := pathFalse
 		for _, x := range xs {
 			for _, y := range ys {
-				s.call.Spend(len(x.source) + len(y.source))
+				if err := s.visit(len(x.source) + len(y.source)); err != nil {
+					return pathUnknown, err
+				}
 				truth := test(x, y)
 				if s.strict && truth == pathUnknown || !s.strict && truth == pathTrue {
 					return truth, nil
@@ -372,7 +397,10 @@ func (c *Call) startPath(doc *jsonValue) (*pathState, error) {
 	if err != nil || variables.kind != jsonObject {
 		return nil, invalid("the variables of a JSON path must be an object")
 	}
-	return &pathState{call: c, strict: c.path.strict, skipsMissing: !c.path.strict, root: doc, variables: variables}, nil
+	return &pathState{
+		call: c, strict: c.path.strict, skipsMissing: !c.path.strict, root: doc, variables: variables,
+		visitsLeft: basePathVisits + pathVisitsPerByte*(len(c.Args[0])+len(c.Args[2])),
+	}, nil
 }
 
 // unlessSilent replaces errPathData by another outcome in a silent call.
