@@ -43,7 +43,9 @@ func TestLargeValuesInQueriesAndViews(t *testing.T) {
 	awaitRow(t, session, "SELECT * FROM total WHERE n = 160001560")
 	awaitRow(t, session, "SELECT * FROM v WHERE k = 39")
 
+	// If statements wait for each other's memory, one of them fails. It must then work alone.
 	var queries sync.WaitGroup
+	var running sync.RWMutex
 	for query, want := range map[string]string{
 		"SELECT " + numbered(12, "repeat(s, 200000#) AS c#", ", ") + " FROM v": "would grow by more than 5 MiB",
 		"SELECT k FROM v ORDER BY repeat(s, 30000000)":                         "would grow by more than 5 MiB",
@@ -55,7 +57,14 @@ func TestLargeValuesInQueriesAndViews(t *testing.T) {
 		for range 3 {
 			reader := s.Node.DialDomain("d")
 			queries.Go(func() {
+				running.RLock()
 				out, err := reader.Try(query)
+				running.RUnlock()
+				if len(out.Diagnostics) > 0 && out.Diagnostics[0].Code == "query.memory" {
+					running.Lock()
+					out, err = reader.Try(query)
+					running.Unlock()
+				}
 				if got := fmt.Sprint(out.Text, out.Data, out.Diagnostics, err); !strings.Contains(got, want) {
 					t.Errorf("%.60s: got %.300s, want %s", query, got, want)
 				}
