@@ -69,7 +69,8 @@ func WithInferred(table *ast.CreateTable, source *descriptor.SourceTable) (*ast.
 		}
 		typ, errs := parse.SQLType(column.Type)
 		if len(errs) > 0 {
-			return nil, SourceError(span, unknownTypeMessage(column), "declare it with a type, or list it after LIKE SOURCE EXCLUDE")
+			return nil, SourceError(span, unknownTypeMessage(column),
+				"declare it with a type, or list it after LIKE SOURCE EXCLUDE")
 		}
 		merged.Columns = append(merged.Columns, ast.TableColumn{
 			Node: table.Like.Node, Name: ast.SQLName{Text: column.Name, Span: span}, Type: typ, Date: typ.Scalar == types.Date,
