@@ -30,6 +30,9 @@ import (
 //	SELECT DISTINCT * FROM (SELECT customer FROM purchases) AS purchases
 //
 // The text then keeps its meaning in rebuilds, exports and backups. Otherwise the result is view.Query.
+//
+// As in PostgreSQL, to_jsonb(t) gets the new columns of t. Such an input cannot be pinned, so each * over
+// it is replaced with its former columns instead.
 func (p *Planner) PinColumns(d Domain, earlier catalog.Catalog, view *ast.CreateView) (*ast.Query, fault.Diagnostics) {
 	columns, changed := remainingColumns(earlier, d.After, view)
 	if len(changed) == 0 {
@@ -48,20 +51,23 @@ func (p *Planner) PinColumns(d Domain, earlier catalog.Catalog, view *ast.Create
 	// The plans also differ if an input has changed in other ways. So each catalog compares the two
 	// texts: they must agree in the earlier one, and the pinned one is needed if they no longer do.
 	// A listed column cannot be dropped, so unused ones are left out unless the plan needs them, as for a key.
-	mayFollow := !hasStar(view.Query) && !MayRebindName(earlier, d.After, view)
 	all := func(q *ast.Query, item *ast.FromItem) []string {
 		remaining := columns[d.After.InputName(item)]
-		if mayFollow && q.ConvertsRowToJSON(item, remaining) { // as in PostgreSQL, it gets the new columns
+		if q.ConvertsRowToJSON(item, remaining) {
 			return nil
 		}
 		return remaining
 	}
 	used := func(q *ast.Query, item *ast.FromItem) []string { return q.UsedColumns(item, all(q, item)) }
-	pinned := rename.WithColumns(d.After, view, used)
-	isEquivalent := pinned != nil && maps.Equal(intended, plan(earlier, pinned))
-	if !isEquivalent {
-		pinned = rename.WithColumns(d.After, view, all)
+	var pinned *ast.CreateView
+	isEquivalent := false
+	if listed := listColumnsOfJSONRows(earlier, d.After, view, columns); listed != nil {
+		pinned = rename.WithColumns(d.After, listed, used)
 		isEquivalent = pinned != nil && maps.Equal(intended, plan(earlier, pinned))
+		if !isEquivalent {
+			pinned = rename.WithColumns(d.After, listed, all)
+			isEquivalent = pinned != nil && maps.Equal(intended, plan(earlier, pinned))
+		}
 	}
 	switch {
 	case isEquivalent && !maps.Equal(unpinned, plan(d.After, pinned)):
@@ -76,14 +82,25 @@ func (p *Planner) PinColumns(d Domain, earlier catalog.Catalog, view *ast.Create
 	return view.Query, fault.Diagnostics{err}
 }
 
-// hasStar reports whether a query or one of its subqueries selects * or t.*.
-func hasStar(q *ast.Query) (found bool) {
-	ast.InspectSQL(q, func(node any) bool {
-		item, ok := node.(*ast.SelectItem)
-		found = found || ok && item.Expr.Kind == ast.SQLStar
-		return !found
+// listColumnsOfJSONRows returns a view in which no * covers a changed input whose rows become JSON. It
+// returns nil if that cannot keep the meaning of the view. remaining is the result of remainingColumns.
+func listColumnsOfJSONRows(
+	earlier, now catalog.Catalog, view *ast.CreateView, remaining map[ident.Name][]string,
+) *ast.CreateView {
+	mayRebind := false
+	listed := rename.WithExpandedStars(now, view, func(q *ast.Query, item *ast.FromItem) []string {
+		name := now.InputName(item)
+		if remaining[name] == nil || !q.ConvertsRowToJSON(item, remaining[name]) {
+			return nil
+		}
+		mayRebind = mayRebind || mayRebindIn(now, &ast.CreateView{Query: q}, item, allColumnsOf(earlier, name))
+		starred, _ := columnsOf(earlier, name)
+		return slices.DeleteFunc(starred, func(column string) bool { return !slices.Contains(remaining[name], column) })
 	})
-	return found
+	if mayRebind {
+		return nil
+	}
+	return listed
 }
 
 // MayRebindName reports whether a name in a view can stand for another column than in an earlier

@@ -61,7 +61,6 @@ func TestPinColumns(t *testing.T) {
 		{"CREATE OR REPLACE VIEW p AS SELECT k FROM o", "SELECT k FROM p"},
 		{"ALTER TABLE o ADD COLUMN z int", `SELECT * FROM {o|(SELECT k, x, "Y" FROM o) AS o} GROUP BY k`},
 		{addToView, `SELECT x, o."Y" FROM o JOIN {p|(SELECT k FROM p)} q ON q.k = o.k`},
-		{addToView, "SELECT x, to_jsonb(q) FROM o JOIN {p|" + p + "} q ON q.k = o.k"},
 		{addToView, "SELECT x FROM o NATURAL JOIN {p|" + p + "} q"},
 		{addToView, "{TABLE p|SELECT * FROM " + p + " AS p}"},
 		{addToView, "SELECT count(*) FROM ({TABLE p|SELECT * FROM " + p + " AS p} UNION SELECT 1, 2) u"},
@@ -79,6 +78,37 @@ func TestPinColumns(t *testing.T) {
 			if got := view.Query.Text.Value; got != after || view.Compiled.Generation != 1 {
 				t.Errorf("%s: got generation %d of %s, want the first of %s", test.change, view.Compiled.Generation, got, after)
 			}
+		}
+	}
+}
+
+func TestRowsAsJSONGetNewColumns(t *testing.T) {
+	const change = `CREATE OR REPLACE VIEW p AS SELECT k, "Y", x FROM o`
+	create := func(query string) catalog.Catalog {
+		return mustChangePostgres(t, catalog.Catalog{Domain: "d"}, pinnedInputs+"CREATE VIEW r AS "+query).Catalog
+	}
+	for _, query := range []string{
+		"WITH docs AS (SELECT to_jsonb(p) FROM p) SELECT * FROM docs",
+		`SELECT {*|p.k, p."Y"}, to_jsonb(p) FROM p`,
+		`SELECT {q.*|q.k, q."Y"}, to_jsonb(q.*) FROM p q`,
+		`SELECT {*|q.a, q."Y", n.*}, to_jsonb(q) FROM p q(a), (SELECT count(*) FROM o) n`,
+		`SELECT to_jsonb(p), c.* FROM p JOIN (SELECT * FROM {p|(SELECT k, "Y" FROM p)} i) c USING (k)`,
+	} {
+		before, after := versions(query)
+		view := mustChangePostgres(t, create(before), change).Catalog.Relation("r").(*ast.CreateView)
+		if got := view.Query.Text.Value; got != after {
+			t.Errorf("got %s, want %s", got, after)
+		}
+	}
+
+	// Only a pin could keep the meaning of these, and it would hide the new key.
+	for _, query := range []string{
+		"SELECT x, to_jsonb(q) FROM o JOIN p q ON q.k = o.k",
+		"SELECT to_jsonb(p) FROM o NATURAL JOIN p",
+		"SELECT *, to_jsonb(p) FROM p JOIN (SELECT k FROM o) n USING (k)",
+	} {
+		if _, errs := changePostgres(t, create(query), change); len(errs) == 0 || errs[0].Code != fault.SQLName {
+			t.Errorf("%s: got the errors %v", query, errs)
 		}
 	}
 }

@@ -64,7 +64,7 @@ func (q *Query) ConvertsRowToJSON(item *FromItem, columns []string) (found bool)
 	// Another SELECT may use the alias for something else, as (SELECT a FROM t) AS t does.
 	InspectSQL(q, func(node any) bool {
 		sel, ok := node.(*Select)
-		if !ok || !sel.From.hasPlainOperand(item) {
+		if !ok || !slices.Contains(sel.From.Operands(), item) {
 			return true
 		}
 		InspectSQL(sel, func(node any) bool {
@@ -110,6 +110,17 @@ func (q *Query) selectsByName(item *FromItem) bool {
 	InspectSQL(owner, visit)
 	InspectSQL(order, visit)
 	return byName
+}
+
+// Operands returns the operands that f joins, from left to right, or f itself if it is no join. f may be nil.
+func (f *FromItem) Operands() []*FromItem {
+	switch {
+	case f == nil:
+		return nil
+	case f.Join == nil:
+		return []*FromItem{f}
+	}
+	return append(f.Join.Left.Operands(), f.Join.Right.Operands()...)
 }
 
 // hasPlainOperand reports whether f is item, or joins it without NATURAL or new names. f may be nil.

@@ -83,7 +83,7 @@ func (d *Draft) withNewNames(
 		if d.Catalog.InputName(item) != table {
 			return nil
 		}
-		needsNewNames = needsNewNames || convertsRowToJSON(q, item, columns)
+		needsNewNames = needsNewNames || q.ConvertsRowToJSON(item, columns)
 		return q.UsedColumns(item, columns)
 	}
 	adapted := rename.WithRenamedColumns(d.Catalog, view, usedColumns, newNames)
@@ -91,29 +91,6 @@ func (d *Draft) withNewNames(
 		return nil
 	}
 	return adapted
-}
-
-// convertsRowToJSON is ast.Query.ConvertsRowToJSON, but also covers an operand that is part of a NATURAL JOIN or has
-// a list of columns.
-func convertsRowToJSON(q *ast.Query, item *ast.FromItem, columns []string) (found bool) {
-	plain := &ast.FromItem{Name: item.Name, Alias: item.Alias}
-	ast.InspectSQL(q, func(node any) bool {
-		if sel, ok := node.(*ast.Select); ok && hasOperand(sel.From, item) {
-			withPlain := *sel
-			withPlain.From = &ast.FromItem{Join: &ast.Join{Left: plain, Right: sel.From}}
-			found = (&ast.Query{Selects: []*ast.Select{&withPlain}}).ConvertsRowToJSON(plain, columns)
-		}
-		return !found
-	})
-	return found
-}
-
-// hasOperand reports whether from is item, or joins it. from may be nil.
-func hasOperand(from, item *ast.FromItem) bool {
-	if from == nil || from.Join == nil {
-		return from == item
-	}
-	return hasOperand(from.Join.Left, item) || hasOperand(from.Join.Right, item)
 }
 
 func errViewDepends(subject string) error {

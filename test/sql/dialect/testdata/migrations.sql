@@ -40,6 +40,10 @@ SELECT * FROM docs, doc
 ALTER TABLE r ADD d int
 ALTER TABLE r ADD e int DEFAULT 1
 SELECT * FROM docs, doc
+CREATE VIEW starred AS SELECT *, to_jsonb(r) FROM r; CREATE VIEW outer_star AS WITH d AS (SELECT to_jsonb(r) FROM r) SELECT * FROM d
+CREATE VIEW merged AS SELECT to_jsonb(r) FROM r NATURAL JOIN (SELECT 1 AS id) one
+ALTER TABLE r ADD g int DEFAULT 2
+SELECT * FROM starred, outer_star, merged
 ALTER TABLE r ADD f int, ADD f int
 CREATE TABLE lhs (id int PRIMARY KEY, a int); CREATE TABLE rhs (id int, b int); CREATE VIEW paired AS SELECT to_jsonb(lhs) FROM lhs NATURAL JOIN rhs
 !ALTER TABLE lhs RENAME a TO b
