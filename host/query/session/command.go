@@ -77,6 +77,8 @@ func (s *session) executeCommand(ctx context.Context, c *command, columns []quer
 		s.drawn = nil
 		result.DeallocateAll = true
 		err = s.discardTemporary(ctx)
+	case verbDiscardSequences:
+		s.drawn = nil
 	case verbDiscardTemporary:
 		err = s.discardTemporary(ctx)
 	case verbDeallocate:

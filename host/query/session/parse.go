@@ -30,6 +30,7 @@ const (
 	verbResetAll
 	verbShow
 	verbDiscardAll
+	verbDiscardSequences
 	verbDiscardTemporary
 	verbDeallocate
 	verbDeclare
@@ -139,7 +140,9 @@ func (p *commandParser) statement() bool {
 			p.verb = verbDiscardAll
 		} else if p.acceptAny("TEMP", "TEMPORARY") {
 			p.verb = verbDiscardTemporary
-		} else if !p.acceptAny("PLANS", "SEQUENCES") {
+		} else if p.accept("SEQUENCES") {
+			p.verb = verbDiscardSequences
+		} else if !p.accept("PLANS") {
 			p.expected("ALL, PLANS, SEQUENCES or TEMP")
 		}
 	case "DEALLOCATE":
