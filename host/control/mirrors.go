@@ -288,6 +288,8 @@ func (ld *Leader) findOccupiedColumns(
 // mirror's rows before, the leader deletes those that are left over, and clears the mark. Otherwise, or
 // after a failover in between, the mark stays until VERIFY MIRROR REPAIR.
 
+const leftoverWarning = "a copy may keep rows from before its migration; run VERIFY MIRROR with REPAIR"
+
 // ownedTargets returns the tables that a refresh resets, and whose targets have only their rows.
 // Of a target that is replaced instead, the verifier remembers that until the swap.
 func (ld *Leader) ownedTargets(inspection *verifier.Inspection, plan planner.Step) (owned []ident.Ref) {
@@ -302,8 +304,13 @@ func (ld *Leader) ownedTargets(inspection *verifier.Inspection, plan planner.Ste
 		}
 		if next := put.Definition.Head().Inferred.History.Replacement; next.Filling() {
 			inspection.InspectOldCopy(ld.ctx, put.Ref, next)
-		} else if inspection.OwnsTarget(ld.ctx, put.Ref) {
+			continue
+		}
+		switch owns, err := inspection.OwnsTarget(ld.ctx, put.Ref); {
+		case owns:
 			owned = append(owned, put.Ref)
+		case err != nil:
+			ld.cfg.Logger.Warn(leftoverWarning, "domain", put.Ref.Domain, "table", put.Ref.Name, "error", err)
 		}
 	}
 	return owned
@@ -313,8 +320,7 @@ func (ld *Leader) ownedTargets(inspection *verifier.Inspection, plan planner.Ste
 func (ld *Leader) finishMigration(user ident.Name, tables []ident.Ref) {
 	err := ld.verifier.DeleteLeftovers(ld.ctx, tables, user)
 	if err != nil && ld.ctx.Err() == nil {
-		ld.cfg.Logger.Warn("a copy may keep rows from before its migration; run VERIFY MIRROR with REPAIR",
-			"domain", tables[0].Domain, "error", err)
+		ld.cfg.Logger.Warn(leftoverWarning, "domain", tables[0].Domain, "error", err)
 	}
 }
 

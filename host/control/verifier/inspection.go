@@ -13,8 +13,12 @@ import (
 	"github.com/nervix-go/nervix/plugins/descriptor"
 )
 
-// progressTimeout is how long an Inspection waits for a sign of progress.
-const progressTimeout = 10 * time.Second
+const (
+	// progressTimeout is how long an Inspection waits for a sign of progress.
+	progressTimeout = 10 * time.Second
+	// maxCommitWait bounds how much longer it waits for the next commit of a sink.
+	maxCommitWait = 2 * time.Minute
+)
 
 var errStalled = errors.New("the target is locked or does not respond")
 
@@ -38,14 +42,19 @@ func (v *Verifier) BeginInspection() *Inspection {
 // stalled reports whether no more rows are read.
 func (v *Inspection) stalled() bool { return max(v.catalogWait, v.rowWait) >= progressTimeout }
 
-// inspect is withTable, but gives up if the target stalls, or fails after the deadline. f must keep
-// its own result, since any error only means that nothing is known.
-func (v *Inspection) inspect(ctx context.Context, ref ident.Ref, f func(context.Context, *table) error) {
+// inspect is withTable, but gives up if the target stalls, or fails after the deadline. An error only
+// means that nothing is known.
+func (v *Inspection) inspect(ctx context.Context, ref ident.Ref, f func(context.Context, *table) error) error {
 	work := func(ctx context.Context) error {
 		return v.withTable(ctx, ref, false, func(t *table) error { return f(ctx, t) })
 	}
+	// A sink with COMMIT EACH shows no progress between two commits.
+	idleTimeout := progressTimeout
+	if t, err := v.resolve(ref); err == nil && t.emitter != nil {
+		idleTimeout += min(t.emitter.Sink.Commit.Each, maxCommitWait)
+	}
 	state := v.stateOf(ref)
-	progress, idleDeadline := state.progress.Load(), osclock.After(progressTimeout)
+	progress, idleDeadline := state.progress.Load(), osclock.After(idleTimeout)
 	check := func(ctx context.Context) error {
 		if err := v.probeTarget(ctx, ref); err != nil {
 			return err
@@ -53,14 +62,14 @@ func (v *Inspection) inspect(ctx context.Context, ref ident.Ref, f func(context.
 		// The target is readable, so a page in flight is merely slow. But its writes may be blocked.
 		latest := state.progress.Load()
 		if latest != progress || state.scans.Load() > 0 {
-			progress, idleDeadline = latest, osclock.After(progressTimeout)
+			progress, idleDeadline = latest, osclock.After(idleTimeout)
 		} else if idleDeadline.Left() <= 0 {
 			v.rowWait += progressTimeout
 			return errStalled
 		}
 		return nil
 	}
-	_ = v.supervise(ctx, work, check)
+	return v.supervise(ctx, work, check)
 }
 
 // supervise runs work. From the deadline on it calls check periodically, whose error cancels work.

@@ -28,14 +28,15 @@ func retry(ctx context.Context, timeout time.Duration, f func() error) error {
 	return err
 }
 
-// OwnsTarget reports whether the target of a table is known to have no key that the table lacks.
-func (v *Inspection) OwnsTarget(ctx context.Context, ref ident.Ref) (owns bool) {
-	v.inspect(ctx, ref, func(ctx context.Context, t *table) error {
+// OwnsTarget reports whether the target of a table has no key that the table lacks. It fails if the two
+// cannot be compared in time.
+func (v *Inspection) OwnsTarget(ctx context.Context, ref ident.Ref) (owns bool, err error) {
+	err = v.inspect(ctx, ref, func(ctx context.Context, t *table) error {
 		var err error
 		owns, err = t.ownsTarget(ctx)
 		return err
 	})
-	return owns
+	return owns, err
 }
 
 func (t *table) ownsTarget(ctx context.Context) (bool, error) {

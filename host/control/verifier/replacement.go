@@ -27,7 +27,7 @@ func (t *table) replacement() descriptor.Replacement { return t.def.Inferred.His
 // InspectOldCopy remembers whether the target of a table may be dropped after a replacement, which is
 // about to begin. After an error it may not.
 func (v *Inspection) InspectOldCopy(ctx context.Context, ref ident.Ref, next descriptor.Replacement) {
-	v.inspect(ctx, ref, func(ctx context.Context, t *table) error {
+	_ = v.inspect(ctx, ref, func(ctx context.Context, t *table) error {
 		old := &t.state.oldCopy
 		if t.replacement().Filling() { // the same copy is still in use
 			if old.replacementID == t.replacement().ID {

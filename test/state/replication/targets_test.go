@@ -266,3 +266,17 @@ func TestTruncatedTargetIsRepaired(t *testing.T) {
 		m.awaitCopies()
 	})
 }
+
+// The leader deletes the rows with the old key only if it could compare the copy, for which it must await a commit.
+func TestNewKeyUnderRareCommits(t *testing.T) {
+	soak.Only(t, "takes over a minute")
+	t.Parallel()
+	m := newMirror(t, "mariadb", "iceberg")
+	m.target.clause = strings.Replace(m.target.clause, "500ms", "35s", 1)
+	m.tables = []string{"a"}
+	m.exec("CREATE TABLE a (id int PRIMARY KEY); INSERT INTO a VALUES (1), (2)")
+	m.node.Do(m.definition(), "START;")
+	m.awaitCopies()
+	m.exec("INSERT INTO a VALUES (3); ALTER TABLE a MODIFY id varchar(9)")
+	m.awaitCopies()
+}
