@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/nervix-go/nervix/test/kit/nodes"
-	"github.com/nervix-go/nervix/test/kit/servers"
 )
 
 const (
@@ -70,7 +69,7 @@ func (c *clerk) transaction(step int) transaction {
 	}
 }
 
-// script returns a step as SQL for the reference, which takes far less CPU time than the ORM.
+// script returns a step as SQL for the reference.
 func (c *clerk) script(step int) string {
 	tx := c.transaction(step)
 	progress := fmt.Sprintf("UPDATE progress SET step = %d WHERE id = %d;", step, c.number)
@@ -89,10 +88,11 @@ func (c *clerk) script(step int) string {
 	}
 }
 
-// startApplication starts testdata/application.py, and returns a job for each clerk.
+// startApplication builds and starts testdata/application, and returns a job for each clerk.
 func (tr *trial) startApplication(referenceURL string) (jobs []*job) {
-	python := filepath.Join(servers.PostgresClients(tr.t), "bin", "python")
-	sessions := startPython(tr.t, clerkCount, python, "testdata/application.py", strconv.Itoa(clerkCount))
+	program := filepath.Join(tr.t.TempDir(), "application")
+	nodes.Pipe(tr.t, "", "env", "GOWORK=off", "go", "-C", "testdata/application", "build", "-o", program, ".")
+	sessions := startSessions(tr.t, clerkCount, program, strconv.Itoa(clerkCount))
 	for number, send := range sessions {
 		c, attempt := &clerk{number: number}, number
 		jobs = append(jobs, &job{

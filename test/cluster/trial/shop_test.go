@@ -9,7 +9,7 @@ import (
 	"github.com/nervix-go/nervix/test/kit/nodes"
 )
 
-// applicationTables are those of testdata/application.py, with the first rows of each clerk.
+// applicationTables are those of testdata/application, with the first rows of each clerk.
 var applicationTables = fmt.Sprintf(`
 	CREATE TABLE progress (id bigint PRIMARY KEY, step bigint NOT NULL);
 	CREATE TABLE accounts (id bigint PRIMARY KEY, cents bigint NOT NULL);

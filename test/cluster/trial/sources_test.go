@@ -107,7 +107,7 @@ func reviewChangeOf(step int) reviewChange {
 
 // startMongoWriter starts testdata/mongo_writer.py. Its steps are idempotent.
 func (tr *trial) startMongoWriter() stepFunc {
-	send := startPython(tr.t, 1, servers.Python(tr.t), "testdata/mongo_writer.py", tr.mongoURL())[0]
+	send := startSessions(tr.t, 1, servers.Python(tr.t), "testdata/mongo_writer.py", tr.mongoURL())[0]
 	return func(step int) error {
 		c := reviewChangeOf(step)
 		deletion := fmt.Sprintf(`{"q":{"_id":%d},"limit":1}`, c.deleted)

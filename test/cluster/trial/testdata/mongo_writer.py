@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Initiates the replica set of the MongoDB server at a URL, and runs commands in its database.
 
-A request is a list of commands as JSON; see startPython in the test.
+A request is a list of commands as JSON; see startSessions in the test.
 """
 
 import json
