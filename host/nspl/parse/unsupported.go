@@ -76,6 +76,7 @@ var unsupportedStatements = unsupportedPhrases{
 	{[]string{"CREATE TRIGGER", "CREATE RULE", "CREATE PROCEDURE", "CALL"}, "derive rows with CREATE VIEW"},
 	{[]string{"DO"}, "run the statements of the block one by one; most have IF EXISTS or IF NOT EXISTS"},
 	{[]string{"DROP OWNED", "REASSIGN OWNED"}, "remove it; objects have no owners, and DROP ROLE revokes all grants"},
+	{[]string{"CREATE AGGREGATE"}, "use a built-in aggregate, such as string_agg or array_agg"},
 	{[]string{"CREATE EXTENSION"}, "remove it; all functions are built in"},
 	{[]string{"CREATE SOURCE", "CREATE STREAM"},
 		"write CREATE TABLE name (columns) FROM KAFKA client TOPIC 'orders' OFFSET BY DOMAIN DECODE JSON, for example"},

@@ -9,6 +9,7 @@ import (
 	"iter"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/ident"
 	"github.com/nervix-go/nervix/host/kernel/types"
@@ -176,6 +177,10 @@ func (p *planner) literalText(e *ast.SQLExpr, column int) (_ string, ok bool) {
 	if e.Kind == ast.SQLOperator && e.Text == "negate" && e.Args[0].Kind == ast.SQLNumber {
 		e = e.Args[0]
 		text = "-" + e.Text
+		mantissa, _, _ := strings.Cut(strings.ToLower(e.Text), "e")
+		if p.dialect.Postgres && strings.Trim(mantissa, "0.") == "" { // the literal is a numeric, which has no -0
+			text = e.Text
+		}
 	}
 	switch {
 	case refinesType(definition.TypeNames):

@@ -296,7 +296,13 @@ func (c *clause) postgresSeries(s *scope, args []*plan.Expr) *plan.Expr {
 	if len(args) < 2 || len(args) > 3 {
 		c.Fail(fault.SQLType, "generate_series takes two or three arguments", "write generate_series(start, stop [, step])")
 	}
-	bounds := c.PostgresUnify(args[:2]...)
+	instant := plan.Type{Type: types.Of(types.Datetime), Logical: plan.Instant}
+	bounds := slices.Clone(args[:2])
+	areUntyped := bounds[0].Type.Logical == plan.Untyped && bounds[1].Type.Logical == plan.Untyped
+	if areUntyped && len(args) == 3 && args[2].Is(types.Interval) {
+		bounds[0] = c.PostgresCast(bounds[0], instant, 0, false)
+	}
+	bounds = c.PostgresUnify(bounds...)
 	t := plan.Type{Type: bounds[0].Type.Type, Logical: bounds[0].Type.Logical}
 	if t.Scalar.Integer() {
 		args = c.PostgresUnify(args...)
@@ -307,7 +313,7 @@ func (c *clause) postgresSeries(s *scope, args []*plan.Expr) *plan.Expr {
 	}
 
 	if t.Logical != plan.LocalTime { // dates count as timestamptz
-		t = plan.Type{Type: types.Of(types.Datetime), Logical: plan.Instant}
+		t = instant
 	}
 	step := c.PostgresCast(args[2], plan.TypeOf(types.Interval), 0, true)
 	item := func(start, stop *plan.Expr) *plan.Expr { return c.series(s, []*plan.Expr{start, stop, step}, true) }

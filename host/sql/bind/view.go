@@ -34,7 +34,7 @@ func (b *Binder) View(v *ast.CreateView, compile func(*ast.CreateView) *sqlapi.P
 	} else {
 		s = b.query(v.StoredQuery(), enclosing{})
 	}
-	b.checkUnlimitedOrder(v.Query)
+	b.checkUnlimitedOrder(v)
 	if b.env.Bare {
 		s.numberRepeatedNames()
 	}
@@ -51,7 +51,8 @@ func (b *Binder) View(v *ast.CreateView, compile func(*ast.CreateView) *sqlapi.P
 }
 
 // checkUnlimitedOrder reports an ORDER BY that neither chooses rows nor can be applied by the caller.
-func (b *Binder) checkUnlimitedOrder(q *ast.Query) {
+func (b *Binder) checkUnlimitedOrder(v *ast.CreateView) {
+	q := v.Query
 	if len(q.OrderBy) == 0 || q.Limited() || len(q.Selects) == 1 && q.Selects[0].DistinctOn != nil {
 		return
 	}
@@ -62,8 +63,18 @@ func (b *Binder) checkUnlimitedOrder(q *ast.Query) {
 	if b.env.Endless != nil && slices.ContainsFunc(b.reads, b.preventsSorting) {
 		b.Fail(fault.SQLUnsupported, "ORDER BY without LIMIT is not supported over a source that does not end", hint)
 	}
-	if !b.env.Sorted {
+	if b.env.Sorted {
+		return
+	}
+	if b.env.Bare || !b.Dialect.Postgres {
 		b.Warn(fault.SQLUnsupported, "ORDER BY without LIMIT has no effect on a stream of rows", hint)
+		return
+	}
+
+	// As in PostgreSQL, a query of the view gets its order, but only as far as the view stores the keys.
+	if _, complete := b.storedOrder(v); !complete {
+		b.Warn(fault.SQLUnsupported, "the view does not select a value of its ORDER BY, so its readers do not get that order",
+			"select the value, or sort when you read the view")
 	}
 }
 

@@ -37,8 +37,8 @@ func init() {
 		"count": {1, "", same}, "min": {1, ordered, aggregation.pgExtreme}, "max": {1, ordered, aggregation.pgExtreme},
 		"bool_and": {1, "bool", same}, "bool_or": {1, "bool", same}, "every": {1, "bool", every},
 		"bit_and": {1, integers, same}, "bit_or": {1, integers, same}, "bit_xor": {1, integers, same},
-		"sum":              {1, exact + " float8 interval", aggregation.pgSignedSum},
-		"avg":              {1, exact + " float4 float8 interval", aggregation.pgAverage},
+		"sum":              {1, numbers + " interval", aggregation.pgSignedSum},
+		"avg":              {1, numbers + " interval", aggregation.pgAverage},
 		"var_pop":          {1, numbers, aggregation.pgVariance},
 		"var_samp":         {1, numbers, aggregation.pgVariance},
 		"variance":         {1, numbers, aggregation.pgVariance},
@@ -95,6 +95,9 @@ func (a aggregation) postgres() *plan.Expr {
 		a.rejectPostgresCall(name, args)
 	}
 	if a.written.Distinct {
+		if name == "count" && pgTypeOf(args[0].Type) == "jsonb" {
+			args[0] = a.PostgresSortKey(args[0])
+		}
 		a.RequireGroupable(args...)
 		if a.written.Order == nil { // PostgreSQL sorts the values to find the distinct ones
 			a.written.Order = []plan.SortKey{{Value: args[0]}}
@@ -107,6 +110,11 @@ func (a aggregation) postgres() *plan.Expr {
 // pgSignedSum is pgSum, but -0 if all values are. PostgreSQL starts a sum with its first value, and an
 // average with 0.
 func (a aggregation) pgSignedSum() *plan.Expr {
+	// PostgreSQL rounds to a real after each row, so its result depends on their order. This rounds once.
+	if x := a.written.Args[0]; x.Is(types.F32) {
+		a.written.Args = []*plan.Expr{a.pgCoerce(x, "float8")}
+		return a.PostgresCast(a.pgSignedSum(), plan.TypeOf(types.F32), 0, false)
+	}
 	sum := a.pgSum()
 	if !sum.Is(types.F64) || a.written.Args[0].IsVolatile() { // a second aggregate would see other values
 		return sum

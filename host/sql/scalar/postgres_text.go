@@ -151,7 +151,8 @@ func pgNumberToChar(b *Builder, args []*plan.Expr) *plan.Expr {
 		}
 	}
 	b.checkSeparators(template)
-	return b.Call("sql_pg_number_to_char", b.fullText(args[0]), template, plan.String(string(pgTypeOf(args[0].Type))))
+	converted := []*plan.Expr{b.fullText(args[0]), template, plan.String(string(pgTypeOf(args[0].Type)))}
+	return b.callWithFormat("sql_pg_number_to_char", converted, template)
 }
 
 func pgToNumber(b *Builder, args []*plan.Expr) *plan.Expr {

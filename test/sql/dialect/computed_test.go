@@ -34,7 +34,10 @@ func TestComputedViewHasANoticeAndNoChanges(t *testing.T) {
 	defer noticing.Close(t.Context())
 
 	nodes.Must(noticing.Exec(t.Context(), "CREATE VIEW plain NOT MATERIALIZED AS SELECT id FROM tickets"))
+	nodes.Must(noticing.Exec(t.Context(), "CREATE VIEW sorted AS SELECT id, due FROM tickets ORDER BY due"))
 	nodes.Equal(t, notices, "")
+	nodes.Must(noticing.Exec(t.Context(), "CREATE VIEW unsorted AS SELECT id FROM tickets ORDER BY due"))
+	nodes.Contains(t, notices, "its readers do not get that order")
 	nodes.Must(noticing.Exec(t.Context(), "CREATE VIEW late AS SELECT id, due < current_date AS late FROM tickets"))
 	nodes.Contains(t, notices, "NOTICE VIEW late stores no rows and is computed when it is read")
 	nodes.Contains(t, conn.Run("DESCRIBE VIEW late"), "when it is read")

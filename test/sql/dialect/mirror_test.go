@@ -74,7 +74,9 @@ INSERT INTO orders VALUES (1, 3, 2.5, '2026-03-01 23:30', '{"gift": true, "size"
 	p.awaitEqual(t, `SELECT attname::text, format_type(atttypid, atttypmod) FROM pg_attribute
 WHERE attrelid = 'orders'::regclass AND attnum > 0 AND attname <> 'level' ORDER BY attnum`)
 
+	p.ours.Run("CREATE TYPE level AS ENUM ('low', 'high')")
 	queries := []string{
+		"SELECT id FROM orders WHERE level > 'low'::public.level OR level = ANY (ARRAY['high'::level])", // as in a dump
 		"SELECT id, (created AT TIME ZONE 'UTC' AT TIME ZONE 'Europe/Berlin')::date AS day FROM orders ORDER BY id DESC",
 		"SELECT sum(quantity) / 2 AS half, sum(price * quantity) AS total, sum(wait) AS wait FROM orders",
 		`SELECT id, options -> 'size' AS size FROM orders WHERE options = '{"size":2,"gift":true}'`,
