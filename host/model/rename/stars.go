@@ -110,5 +110,8 @@ func (x *starExpander) nameOf(item *ast.FromItem) string {
 // mergesColumns reports whether the columns of a join can differ from those of its operands.
 func mergesColumns(from *ast.FromItem) bool {
 	j := from.Join
-	return j != nil && (j.Natural || j.Using != nil || from.Alias.Text != "" || mergesColumns(j.Left) || mergesColumns(j.Right))
+	if j == nil {
+		return false
+	}
+	return j.Natural || j.Using != nil || from.Alias.Text != "" || mergesColumns(j.Left) || mergesColumns(j.Right)
 }
