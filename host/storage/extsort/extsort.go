@@ -5,11 +5,14 @@ package extsort
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"iter"
+	"math/bits"
 	"slices"
+	"sort"
 )
 
 // A Sorter is an external merge sort. Rows with equal keys are ordered by their bytes, so that the
@@ -34,11 +37,68 @@ type Sorter struct {
 type record struct {
 	data      []byte
 	keyLength int
+	// prefix has the first eight bytes of data, padded with zeros. It decides most comparisons, which then
+	// miss no cache.
+	prefix uint64
 }
 
-const recordOverhead = 48 // bytes
+const recordOverhead = 56 // bytes
 
-func (r record) compare(other record) int { return bytes.Compare(r.data, other.data) }
+func newRecord(data []byte, keyLength int) record {
+	var padded [8]byte
+	copy(padded[:], data)
+	return record{data, keyLength, binary.BigEndian.Uint64(padded[:])}
+}
+
+func (r *record) less(other *record) bool {
+	if r.prefix != other.prefix {
+		return r.prefix < other.prefix
+	}
+	return bytes.Compare(r.data, other.data) < 0
+}
+
+// sortRecords divides many records by the first eight bits in which their prefixes differ, and then sorts
+// each part in the same way. It compares only few records, or those with equal prefixes.
+func sortRecords(records []record) {
+	const minRadixRecords = 32
+	if len(records) < minRadixRecords {
+		for i := range records {
+			for j := i; j > 0 && records[j].less(&records[j-1]); j-- {
+				records[j], records[j-1] = records[j-1], records[j]
+			}
+		}
+		return
+	}
+	var differing uint64
+	for i := range records {
+		differing |= records[i].prefix ^ records[0].prefix
+	}
+	if differing == 0 {
+		slices.SortFunc(records, func(a, b record) int { return bytes.Compare(a.data, b.data) })
+		return
+	}
+
+	// Part i is records[next[i]:ends[i]], less the records that are already in their place.
+	shift := max(bits.Len64(differing)-8, 0)
+	var next, ends [256]int
+	for i := range records {
+		ends[byte(records[i].prefix>>shift)]++
+	}
+	for part := 1; part < len(ends); part++ {
+		next[part] = ends[part-1]
+		ends[part] += next[part]
+	}
+	start := 0
+	for part, end := range ends {
+		for i := next[part]; i < end; i = next[part] {
+			place := &next[byte(records[i].prefix>>shift)]
+			records[i], records[*place] = records[*place], records[i]
+			*place++
+		}
+		sortRecords(records[start:end])
+		start = end
+	}
+}
 
 // Size returns the bytes of the rows in memory.
 func (s *Sorter) Size() int { return s.size }
@@ -53,7 +113,7 @@ func (s *Sorter) MergeBytes() (total int) {
 
 // Add copies a row and its key. It must not follow Next.
 func (s *Sorter) Add(key, row []byte) error {
-	s.records = append(s.records, record{slices.Concat(key, row), len(key)})
+	s.records = append(s.records, newRecord(slices.Concat(key, row), len(key)))
 	s.size += len(key) + len(row) + recordOverhead
 	if s.size < s.Limit {
 		return nil
@@ -76,7 +136,7 @@ func (s *Sorter) Spill() error {
 func (s *Sorter) spill() error {
 	records := s.records
 	s.records, s.size = nil, 0
-	slices.SortFunc(records, record.compare)
+	sortRecords(records)
 	return s.AddRun(func(yield func(key, row []byte) bool) {
 		for _, r := range records {
 			if !yield(r.data[:r.keyLength], r.data[r.keyLength:]) {
@@ -129,7 +189,7 @@ func (s *Sorter) Next() ([]byte, error) {
 // startReading leaves the rows either all in memory or all in runs.
 func (s *Sorter) startReading() error {
 	if s.runs == nil {
-		slices.SortFunc(s.records, record.compare)
+		sortRecords(s.records)
 		return nil
 	}
 	if err := s.spill(); err != nil {
@@ -151,12 +211,12 @@ type cursor struct {
 
 // advance reads the next record of a run, and queues the run unless it has ended.
 func (s *Sorter) advance(c *cursor) error {
-	var err error
-	c.data, c.keyLength, err = c.rest.Next()
+	data, keyLength, err := c.rest.Next()
 	if errors.Is(err, io.EOF) {
 		return nil
 	}
-	i, _ := slices.BinarySearchFunc(s.queue, c, func(a, b *cursor) int { return b.compare(a.record) })
+	c.record = newRecord(data, keyLength)
+	i := sort.Search(len(s.queue), func(i int) bool { return !c.less(&s.queue[i].record) })
 	s.queue = slices.Insert(s.queue, i, c)
 	return err
 }
