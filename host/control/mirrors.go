@@ -309,7 +309,7 @@ func (ld *Leader) ownedTargets(inspection *verifier.Inspection, plan planner.Ste
 		switch owns, err := inspection.OwnsTarget(ld.ctx, put.Ref); {
 		case owns:
 			owned = append(owned, put.Ref)
-		case err != nil:
+		case err != nil && ld.ctx.Err() == nil:
 			ld.cfg.Logger.Warn(leftoverWarning, "domain", put.Ref.Domain, "table", put.Ref.Name, "error", err)
 		}
 	}

@@ -61,7 +61,7 @@ func (p *Planner) PinColumns(d Domain, earlier catalog.Catalog, view *ast.Create
 	used := func(q *ast.Query, item *ast.FromItem) []string { return q.UsedColumns(item, all(q, item)) }
 	var pinned *ast.CreateView
 	isEquivalent := false
-	if listed := listColumnsOfJSONRows(earlier, d.After, view, columns); listed != nil {
+	if listed, ok := listColumnsOfJSONRows(earlier, d.After, view, columns); ok {
 		pinned = rename.WithColumns(d.After, listed, used)
 		isEquivalent = pinned != nil && maps.Equal(intended, plan(earlier, pinned))
 		if !isEquivalent {
@@ -82,25 +82,29 @@ func (p *Planner) PinColumns(d Domain, earlier catalog.Catalog, view *ast.Create
 	return view.Query, fault.Diagnostics{err}
 }
 
-// listColumnsOfJSONRows returns a view in which no * covers a changed input whose rows become JSON. It
-// returns nil if that cannot keep the meaning of the view. remaining is the result of remainingColumns.
+// listColumnsOfJSONRows returns a view in which no * covers a changed input whose rows become JSON. ok is
+// false if that cannot keep the meaning of the view. remaining is the result of remainingColumns.
 func listColumnsOfJSONRows(
 	earlier, now catalog.Catalog, view *ast.CreateView, remaining map[ident.Name][]string,
-) *ast.CreateView {
-	mayRebind := false
-	listed := rename.WithExpandedStars(now, view, func(q *ast.Query, item *ast.FromItem) []string {
-		name := now.InputName(item)
-		if remaining[name] == nil || !q.ConvertsRowToJSON(item, remaining[name]) {
+) (listed *ast.CreateView, ok bool) {
+	becomesJSON := func(q *ast.Query, item *ast.FromItem) bool {
+		columns := remaining[now.InputName(item)]
+		return columns != nil && q.ConvertsRowToJSON(item, columns)
+	}
+	for _, item := range view.Query.Tables() {
+		if becomesJSON(view.Query, item) && mayRebindIn(now, view, item, allColumnsOf(earlier, now.InputName(item))) {
+			return nil, false
+		}
+	}
+	listed = rename.WithExpandedStars(now, view, func(q *ast.Query, item *ast.FromItem) []string {
+		if !becomesJSON(q, item) {
 			return nil
 		}
-		mayRebind = mayRebind || mayRebindIn(now, &ast.CreateView{Query: q}, item, allColumnsOf(earlier, name))
+		name := now.InputName(item)
 		starred, _ := columnsOf(earlier, name)
 		return slices.DeleteFunc(starred, func(column string) bool { return !slices.Contains(remaining[name], column) })
 	})
-	if mayRebind {
-		return nil
-	}
-	return listed
+	return listed, listed != nil
 }
 
 // MayRebindName reports whether a name in a view can stand for another column than in an earlier
