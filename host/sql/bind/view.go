@@ -73,8 +73,8 @@ func (b *Binder) checkUnlimitedOrder(v *ast.CreateView) {
 
 	// As in PostgreSQL, a query of the view gets its order, but only as far as the view stores the keys.
 	if _, complete := b.storedOrder(v); !complete {
-		b.Warn(fault.SQLUnsupported, "the view does not select a value of its ORDER BY, so its readers do not get that order",
-			"select the value, or sort when you read the view")
+		b.Warn(fault.SQLUnsupported, "the view does not store a sort key of its ORDER BY, so its readers do not get that order",
+			"select the values, unless they are jsonb or char(n), or sort when you read the view")
 	}
 }
 

@@ -110,10 +110,9 @@ func (a aggregation) postgres() *plan.Expr {
 // pgSignedSum is pgSum, but -0 if all values are. PostgreSQL starts a sum with its first value, and an
 // average with 0.
 func (a aggregation) pgSignedSum() *plan.Expr {
-	// PostgreSQL rounds to a real after each row, so its result depends on their order. This rounds once.
-	if x := a.written.Args[0]; x.Is(types.F32) {
-		a.written.Args = []*plan.Expr{a.pgCoerce(x, "float8")}
-		return a.PostgresCast(a.pgSignedSum(), plan.TypeOf(types.F32), 0, false)
+	// PostgreSQL rounds to a real after each row, so even the fourth digit can depend on their order.
+	if a.written.Args[0].Is(types.F32) {
+		a.RejectInPostgres("the sum of a real", "write sum(x::float8), which is also more accurate")
 	}
 	sum := a.pgSum()
 	if !sum.Is(types.F64) || a.written.Args[0].IsVolatile() { // a second aggregate would see other values

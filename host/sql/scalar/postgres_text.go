@@ -151,6 +151,8 @@ func pgNumberToChar(b *Builder, args []*plan.Expr) *plan.Expr {
 		}
 	}
 	b.checkSeparators(template)
+	defer func(outer string) { b.function = outer }(b.function)
+	b.function = "to_char" // for the message
 	converted := []*plan.Expr{b.fullText(args[0]), template, plan.String(string(pgTypeOf(args[0].Type)))}
 	return b.callWithFormat("sql_pg_number_to_char", converted, template)
 }

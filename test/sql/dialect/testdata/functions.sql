@@ -114,9 +114,8 @@ SELECT float4send(-1.5), float8send(0.1)
 
 -- Forms that dashboards use
 SELECT i::date FROM generate_series('2026-11-01', '2026-11-08', '7 day'::interval) i
-CREATE TABLE freights (id int, cost real, doc jsonb); INSERT INTO freights VALUES (1, 32.5, '1.0'), (1, 0.25, '1'), (2, NULL, NULL), (3, '-0', '[]'), (4, -0.0, '{}')
+CREATE TABLE freights (id int, cost float8, doc jsonb); INSERT INTO freights VALUES (1, 32.5, '1.0'), (1, 0.25, '1'), (2, NULL, NULL), (3, '-0', '[]'), (4, -0.0, '{}')
 CREATE VIEW costs AS SELECT id, sum(cost), sum(DISTINCT cost) AS once, count(DISTINCT doc) FROM freights GROUP BY id ORDER BY id DESC
 TABLE costs
-SELECT id, sum(cost) OVER (ORDER BY id) FROM freights ORDER BY 1
-SELECT sum(3e38::real) FROM freights
+!SELECT sum(cost::real) FROM freights
 !CREATE VIEW prices AS SELECT to_char(id, 'L999G999D99') FROM freights
