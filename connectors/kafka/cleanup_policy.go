@@ -40,9 +40,9 @@ func (s *source) cleanupPolicy(ctx context.Context) (string, error) {
 		cause = err.Error()
 	}
 	s.update(func() {
-		s.unknownPolicy = "if the topic is compacted, a record with a new primary key leaves the earlier row of its " +
-			"record key; allow DescribeConfigs on the topic, and restart the domain (" + cause + ")"
-		s.news = true
+		s.addWarning("cleanup.policy of topic "+s.topic.name, "if the topic is compacted, a record with a new primary "+
+			"key leaves the earlier row of its record key; allow DescribeConfigs on the topic, and restart the domain ("+
+			cause+")")
 	})
 	return "", nil
 }

@@ -49,7 +49,7 @@ func (s *source) rewound(ctx context.Context, furthest map[int32]position) (ids 
 		err = cmp.Or(err, o.Err)
 		// Reading resumes at the copy, unless the partition can go to a subtask that has none.
 		_, copied := copies[id]
-		if copied && s.latest() && (!found || o.At < 0) && s.request.Instances <= 1 {
+		if copied && s.resumesAtCopies() && (!found || o.At < 0) && s.request.Instances <= 1 {
 			continue
 		}
 		if !found || o.At <= at.offset && !strings.HasPrefix(o.Metadata, commitMark) {

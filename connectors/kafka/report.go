@@ -73,10 +73,10 @@ func (s *source) report(b *sdk.Batch) {
 		b.Gap(g.reason, g.records)
 	}
 	s.gaps = nil
-	if s.unknownPolicy != "" {
-		b.UnreadHarmless("cleanup.policy of topic "+s.topic.name, s.unknownPolicy)
-		s.unknownPolicy = ""
+	for subject, reason := range s.warnings {
+		b.UnreadHarmless(subject, reason)
 	}
+	s.warnings = nil
 	s.news, s.lagDue = news || s.failure != nil, false
 }
 
@@ -90,6 +90,14 @@ type gap struct {
 func (s *source) addGap(records int64, format string, arguments ...any) {
 	s.gaps = append(s.gaps, gap{fmt.Sprintf(format, arguments...), records})
 	s.news = true
+}
+
+// addWarning queues a warning for the next report. The caller holds mu, unless it is Open.
+func (s *source) addWarning(subject, reason string) {
+	if s.warnings == nil {
+		s.warnings = make(map[string]string)
+	}
+	s.warnings[subject], s.news = reason, true
 }
 
 // warnExpired reports that the broker has deleted the offsets from p.fetched up to next.

@@ -96,8 +96,8 @@ type source struct {
 	problems     [activities]string
 	shownProblem string
 	gaps         []gap // until they are reported
-	// unknownPolicy, until it is reported, says why the topic's cleanup.policy could not be read.
-	unknownPolicy string
+	// warnings has the reasons that DESCRIBE shows under unread, by subject, until they are reported.
+	warnings map[string]string
 	// failure ends this source. The host opens another.
 	failure error
 }

@@ -27,7 +27,7 @@ func (s *source) correctStarts(ctx context.Context) error {
 	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
 		// A first start must not fail here: a new cluster has no coordinator yet, and a retry would skip
 		// more records.
-		if !hasRead || !s.latest() {
+		if !hasRead || !s.resumesAtCopies() {
 			return nil
 		}
 		return fmt.Errorf("cannot fetch the offsets of consumer group %q: %w", s.group, s.admin.explain(err))
@@ -39,13 +39,14 @@ func (s *source) correctStarts(ctx context.Context) error {
 		}
 	}
 	switch lost := hasRead && last < 0 && len(s.moves) == 0; {
-	case lost && (len(copies) == 0 || !s.latest()):
+	case lost && len(copies) == 0:
 		s.reportLostOffsets(s.group)
-	case lost && s.request.Instances > 1:
+	case lost && s.latest() && s.request.Instances > 1:
 		s.addGap(0, "the offsets of group %q have expired or were deleted; with auto.offset.reset = latest, a "+
 			"partition that goes to another subtask than before skips its backlog", s.group)
 	}
-	if !s.latest() {
+	if !s.resumesAtCopies() {
+		s.warnOfRepeats(copies, offsets[s.topic.name])
 		return nil
 	}
 
@@ -64,6 +65,37 @@ func (s *source) correctStarts(ctx context.Context) error {
 		s.starts[id] = at.offset + 1
 	}
 	return nil
+}
+
+// resumesAtCopies reports whether a partition without a group offset resumes at the host's copy of it.
+//
+// With auto.offset.reset = earliest, a user may have chosen a new group in order to read the topic again,
+// which looks the same as lost offsets. That is ruled out once a stateful operator has counted rows,
+// because the host then hands the offsets over to a new group. The copies must also be current, which
+// needs a single consumer, and belong to this topic, which only its id shows.
+func (s *source) resumesAtCopies() bool {
+	counted := len(s.request.Verify) > 0
+	return s.latest() || counted && s.request.Instances <= 1 && s.topic.id != noTopicID
+}
+
+// warnOfRepeats has DESCRIBE show that partitions without a group offset start at their oldest record,
+// although the ingestor had stopped elsewhere. It is no gap, because a new view that is meant to get
+// those records is complete. It is called during Open.
+func (s *source) warnOfRepeats(copies map[int32]position, offsets map[int32]kadm.OffsetResponse) {
+	restarted := 0
+	for id, at := range copies {
+		o, found := offsets[id]
+		_, moves := s.moves[id]
+		lost := !found || o.Err == nil && o.At < 0
+		if lost && !moves && s.starts[id] != at.offset+1 {
+			restarted++
+		}
+	}
+	if restarted > 0 {
+		s.addWarning("offsets of group "+s.group, fmt.Sprintf("the group is new or has lost its offsets, so %d of %d "+
+			"partitions are read again from their oldest record, and rows may repeat; OFFSET BY DOMAIN prevents that",
+			restarted, s.topic.partitions()))
+	}
 }
 
 // reportLostOffsets reports that auto.offset.reset decides where an ingestor continues, because a group

@@ -275,6 +275,36 @@ func TestExpiredGroupSkipsNothing(t *testing.T) {
 	w.expect(rows(1, 4))
 }
 
+func TestExpiredGroupIsNotCountedAgain(t *testing.T) {
+	t.Parallel()
+	w := start(t, 1)
+	w.define(copyProgram{noStart: true})
+	w.Script(counter, "START")
+	w.send(1, 2, 1)
+	w.expect(rows(1, 2))
+	w.stop("$GROUP")
+	w.send(3, 4, 1)
+	w.deleteGroup()
+	w.do("START")
+	w.awaitCommitted()
+	w.expect(rows(1, 4))
+	w.AwaitMatch("WINDOW PROCESSOR total", `"rows":4,.*"counting":"exact"`)
+}
+
+// Without a stateful operator, the user may have meant to read the topic again.
+func TestExpiredGroupOfAStatelessPipelineIsReported(t *testing.T) {
+	t.Parallel()
+	w := start(t, 2)
+	w.define(copyProgram{})
+	w.send(1, 2, 1)
+	w.expect(rows(1, 2))
+	w.stop("$GROUP")
+	w.deleteGroup()
+	w.do("START")
+	w.expect(rows(1, 2) + rows(1, 2))
+	w.AwaitMatch("INGESTOR feed", "1 of 2 partitions are read again")
+}
+
 // Release 0.3 stored no copy of a group's offsets.
 func TestExpiredGroupWithoutCopiesIsAGap(t *testing.T) {
 	t.Parallel()
