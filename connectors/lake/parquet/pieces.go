@@ -49,6 +49,8 @@ type piece struct {
 	message *[]byte // from messages; nil for an invalid row
 	fault   string
 	weight  int // the rows that count toward the window
+	// positionOnly means that the rows were delivered earlier; see departure.
+	positionOnly bool
 }
 
 var messages = sync.Pool{New: func() any { return new([]byte) }}

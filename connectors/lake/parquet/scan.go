@@ -53,11 +53,12 @@ type scanner struct {
 	// unsent has the next events, whose messages have unsentBytes.
 	unsent      []event
 	unsentBytes int
-	// begin and retire run on the goroutine of the source, in order with the pieces.
-	begin  func(*partition)
-	retire func(uint32)
+	// begin and postpone run on the goroutine of the source, in order with the pieces.
+	begin    func(*partition)
+	postpone func(postponedNotice)
 
 	files    map[string]*progress
+	departed map[fileID]departure
 	unread   map[string]string // the reported problems, by name
 	absent   map[string]bool   // the fields that were reported as null
 	versions map[string]bool   // of the last listing
@@ -68,6 +69,7 @@ type scanner struct {
 // progress is how far a file has been passed to the source.
 type progress struct {
 	*partition
+	last     position // of the last piece; zero before the first
 	next     int64
 	done     bool // also set if the rest cannot be decoded
 	caughtUp bool // the host knows that it is done
@@ -75,6 +77,16 @@ type progress struct {
 	withheld bool
 	backoff  bucket.Backoff
 	failed   bool // it has had its message error
+}
+
+func (f *progress) hasRows() bool { return f.last.Rows > 0 }
+
+// resumeAfter continues a file after a piece that was delivered earlier.
+func (f *progress) resumeAfter(at position) {
+	f.last, f.next = at, at.end()
+	if at.Last {
+		f.next, f.done = ended, true
+	}
 }
 
 func (s *scanner) run(ctx context.Context) {
@@ -122,6 +134,16 @@ func (s *scanner) notify(ctx context.Context, notice func(*sdk.Batch)) {
 	s.send(ctx, event{notice: notice})
 }
 
+// notifyAfter is notify for a notice that must wait until the rows of a partition so far are acknowledged.
+func (s *scanner) notifyAfter(ctx context.Context, number uint32, notice func(*sdk.Batch)) {
+	s.notify(ctx, func(*sdk.Batch) { s.postpone(postponedNotice{number, notice}) })
+}
+
+// retire retires a partition once its rows are acknowledged.
+func (s *scanner) retire(ctx context.Context, number uint32) {
+	s.notifyAfter(ctx, number, func(b *sdk.Batch) { b.Retire(number) })
+}
+
 // report lists a file as unread, or takes that back if problem is empty.
 func (s *scanner) report(ctx context.Context, name, problem string) {
 	if s.unread[name] == problem {
@@ -167,6 +189,7 @@ func (s *scanner) scan(ctx context.Context) error {
 		if len(objects) == 0 { // an unmounted directory looks like this, so the positions are kept
 			s.catchUp(ctx, f)
 		} else if !listed[name] {
+			s.keepPosition(ctx, f)
 			s.forget(ctx, f)
 		}
 	}
@@ -179,6 +202,7 @@ func (s *scanner) scan(ctx context.Context) error {
 			lastRead = o.place()
 		}
 	}
+	s.evictDepartures(ctx)
 	if s.ordered {
 		fileorder.Sort(pending, func(f *progress) fileorder.File { return f.place() })
 	}
@@ -249,10 +273,8 @@ func (s *scanner) sendError(ctx context.Context, name string, err error) {
 		s.begin(p)
 	})
 	s.send(ctx, event{piece: piece{position: position{Row: 1, Rows: 1, Last: true, Number: p.number}, fault: p.problem}})
-	s.notify(ctx, func(b *sdk.Batch) {
-		b.CaughtUp(p.number)
-		s.retire(p.number)
-	})
+	s.notify(ctx, func(b *sdk.Batch) { b.CaughtUp(p.number) })
+	s.retire(ctx, p.number)
 }
 
 // admit returns the progress of a listed file if it has rows to read.
@@ -296,6 +318,9 @@ func (s *scanner) admit(ctx context.Context, o object) *progress {
 		s.files[o.name] = f
 		number := f.number
 		s.notify(ctx, func(b *sdk.Batch) { b.Announce(number, o.name, []byte(identityPrefix+o.version)) })
+		if s.resumeReturned(ctx, f) {
+			return s.admit(ctx, o)
+		}
 	}
 	s.report(ctx, o.name, "")
 	return f
@@ -318,7 +343,7 @@ func (s *scanner) forget(ctx context.Context, f *progress) {
 		reason := fmt.Sprintf("%s was removed or replaced before its end; %d of its rows were read", f.name, f.next)
 		s.notify(ctx, func(b *sdk.Batch) { b.Gap(reason, 0) })
 	}
-	s.notify(ctx, func(*sdk.Batch) { s.retire(f.number) })
+	s.retire(ctx, f.number)
 }
 
 // reportAbsent names each field that a file cannot supply, the first time that happens.
@@ -356,7 +381,7 @@ func (s *scanner) read(ctx context.Context, f *progress) error {
 		}
 		for _, piece := range pieces {
 			s.send(ctx, event{piece: piece})
-			f.next = piece.end()
+			f.last, f.next = piece.position, piece.end()
 		}
 	}
 	return nil

@@ -47,14 +47,23 @@ type source struct {
 	rows     int64      // of inFlight
 	waiting  []event    // taken from the scanner, and not applied yet
 	current  *partition
-	retired  []uint32 // partitions to retire once their rows are acknowledged
-	again    *cutter  // of the last redelivery
+	again    *cutter // of the last redelivery
+
+	postponed []postponedNotice
+}
+
+// postponedNotice waits until a partition has no rows in flight.
+type postponedNotice struct {
+	partition uint32
+	notice    func(*sdk.Batch)
 }
 
 type delivery struct {
 	position
 	file   *partition
 	weight int
+	// positionOnly is that of the piece.
+	positionOnly bool
 }
 
 // Open implements sdk.Source.
@@ -73,25 +82,28 @@ func (s *source) Open(ctx context.Context, r sdk.SourceRequest) (opened sdk.Sour
 	s.scanner = &scanner{
 		store: s.store, layout: layout, limits: limitsOf(s.window, r.Environment.MaxPayload),
 		follow: r.Options[descriptor.Follow] == "true", events: make(chan []event, 2),
-		begin: func(p *partition) { s.current = p }, retire: func(n uint32) { s.retired = append(s.retired, n) },
+		begin: func(p *partition) { s.current = p }, postpone: s.postpone, departed: map[fileID]departure{},
 		files: map[string]*progress{}, unread: map[string]string{}, absent: map[string]bool{}, history: r.History,
 	}
 	s.scanner.ordered = r.Ordered && s.scanner.follow
 	opened.Partitioned = true
 	for _, p := range r.Partitions {
 		s.scanner.greatest = max(s.scanner.greatest, p.Number)
+	}
+	for _, p := range s.scanner.restoreDepartures(r.Partitions) {
+		if _, ok := parseDeparture(p); ok {
+			opened.Partitions = append(opened.Partitions, p)
+		}
 		version, ours := strings.CutPrefix(string(p.Identity), identityPrefix)
 		if !ours {
 			continue
 		}
 		f := &progress{partition: &partition{object{name: p.Name, version: version}, p.Number}}
-		if at, ok := parsePosition(p.Position); ok && at.Last {
-			f.next, f.done = ended, true
-		} else if ok {
-			f.next = at.end()
+		if at, ok := parsePosition(p.Position); ok {
+			f.resumeAfter(at)
 		}
 		if replaced := s.scanner.files[p.Name]; replaced != nil {
-			s.retired = append(s.retired, replaced.number)
+			s.postpone(postponedNotice{replaced.number, func(b *sdk.Batch) { b.Retire(replaced.number) }})
 		}
 		s.scanner.files[p.Name], opened.Partitions = f, append(opened.Partitions, p)
 	}
@@ -107,8 +119,8 @@ func (s *source) Open(ctx context.Context, r sdk.SourceRequest) (opened sdk.Sour
 
 // Read implements sdk.Source.
 func (s *source) Read(ctx context.Context, b *sdk.Batch) error {
-	defer s.retire(b)
-	for applied := s.retire(b); !b.Full(); applied = true {
+	defer s.sendPostponed(b)
+	for applied := s.sendPostponed(b); !b.Full(); applied = true {
 		if len(s.waiting) == 0 {
 			if applied && len(s.scanner.events) == 0 {
 				return nil
@@ -125,7 +137,7 @@ func (s *source) Read(ctx context.Context, b *sdk.Batch) error {
 		case e.notice != nil:
 			e.notice(b)
 		case s.rows+int64(min(e.piece.weight, codec.GroupRows)) <= s.window: // a packed piece may exceed it
-			s.inFlight = append(s.inFlight, delivery{e.piece.position, s.current, e.piece.weight})
+			s.inFlight = append(s.inFlight, delivery{e.piece.position, s.current, e.piece.weight, e.piece.positionOnly})
 			s.rows += int64(e.piece.weight)
 			s.append(b, e.piece, s.current)
 		case applied:
@@ -139,20 +151,26 @@ func (s *source) Read(ctx context.Context, b *sdk.Batch) error {
 	return nil
 }
 
-// retire retires the partitions that have no rows in flight, and reports whether there were any.
-func (s *source) retire(b *sdk.Batch) bool {
-	before := len(s.retired)
-	s.retired = slices.DeleteFunc(s.retired, func(number uint32) bool {
-		busy := slices.ContainsFunc(s.inFlight, func(d delivery) bool { return d.Number == number })
+func (s *source) postpone(n postponedNotice) { s.postponed = append(s.postponed, n) }
+
+// sendPostponed adds the postponed notices that are due to b, in order, and reports whether there were any.
+func (s *source) sendPostponed(b *sdk.Batch) bool {
+	before := len(s.postponed)
+	s.postponed = slices.DeleteFunc(s.postponed, func(n postponedNotice) bool {
+		busy := slices.ContainsFunc(s.inFlight, func(d delivery) bool { return d.Number == n.partition })
 		if !busy {
-			b.Retire(number)
+			n.notice(b)
 		}
 		return !busy
 	})
-	return len(s.retired) < before
+	return len(s.postponed) < before
 }
 
 func (s *source) append(b *sdk.Batch, p piece, file *partition) {
+	if p.positionOnly {
+		b.Progress(p.encode())
+		return
+	}
 	if p.message == nil {
 		b.AppendError(p.encode(), p.fault)
 	} else {
@@ -188,8 +206,8 @@ func (s *source) Reject(ctx context.Context, position []byte, b *sdk.Batch) (err
 	}
 	defer context.AfterFunc(ctx, s.stop)() // ctx ends only if the source is about to be closed
 	d := s.inFlight[i]
-	if d.file.problem != "" { // see sendError
-		s.append(b, piece{position: d.position, fault: d.file.problem}, d.file)
+	if d.positionOnly || d.file.problem != "" { // see departure and sendError
+		s.append(b, piece{position: d.position, fault: d.file.problem, positionOnly: d.positionOnly}, d.file)
 		return nil
 	}
 	if s.again == nil || s.again.number != d.Number {

@@ -3,6 +3,7 @@
 package lake
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -134,6 +135,65 @@ func TestParquetFollowsFiles(t *testing.T) {
 	write("c", "encode(pa.table({'n': [3021, None, 3022]}))")
 	nodes.Contains(t, p.AwaitDescribed("INGESTOR reader", `field "n" is null`), "row_group")
 	awaitOutput(3022)
+}
+
+// writeNumbers writes a Parquet file with the rows first to last.
+func writeNumbers(t *testing.T, path string, first, last int) {
+	t.Helper()
+	dir := t.TempDir()
+	nodes.WriteFile(t, dir+"/in", []byte(lines(first, last)))
+	mustRun(t, dir, program("n I64", "CREATE INGESTOR reader FROM FILE 'in' DECODE JSON TO items",
+		"CREATE EMITTER writer FROM items TO FILE 'out' COMMIT EACH 1h ENCODE PARQUET"))
+	files, _ := filepath.Glob(dir + "/out/*.parquet")
+	nodes.Equal(t, len(files), 1)
+	nodes.NoError(t, os.Rename(files[0], path))
+}
+
+func TestParquetFileThatReturnsIsNotReadAgain(t *testing.T) {
+	t.Parallel()
+	dir := inputDir(t)
+	writeNumbers(t, dir+"/in/a", 1, 2)
+	writeNumbers(t, dir+"/in/b", 3, 4)
+	expect := func(last int) {
+		t.Helper()
+		nodes.RunProgram(t, dir, program("n I64", fromFiles, toJSON), "--data", "state").Must(t)
+		equal(t, string(nodes.ReadFile(t, dir+"/out")), lines(1, last))
+	}
+	expect(4)
+	for _, last := range []int{5, 6} {
+		nodes.NoError(t, os.Rename(dir+"/in/a", dir+"/a"))
+		expect(last - 1)
+		nodes.NoError(t, os.Rename(dir+"/a", dir+"/in/a"))
+		writeNumbers(t, fmt.Sprint(dir, "/in/", last), last, last)
+		expect(last)
+	}
+	expect(6)
+}
+
+func TestFollowedParquetFileThatReturnsCountsOnce(t *testing.T) {
+	t.Parallel()
+	p := startNode(t)
+	dir := p.Node.Root
+	nodes.NoError(t, os.Mkdir(dir+"/in", 0o755))
+	writeNumbers(t, dir+"/in/a", 1, 2)
+	p.Do(program("n I64", "CREATE INGESTOR reader FROM FILE 'in/*' FOLLOW DECODE PARQUET TO items",
+		"CREATE RELAY sums SCHEMA item UNBRANCHED",
+		"CREATE WINDOW PROCESSOR total FROM items WIDTH 9 MESSAGES STEP 9 MESSAGES TO sums SET n = SUM(input.n)"))
+	expect := func(rows int) {
+		t.Helper()
+		p.AwaitMatch("WINDOW PROCESSOR total", fmt.Sprintf(`"rows":%d,.*"counting":"exact"`, rows))
+	}
+	expect(2)
+	// Each new file shows that a listing has seen the change before it.
+	nodes.NoError(t, os.Rename(dir+"/in/a", dir+"/a"))
+	writeNumbers(t, dir+"/in/b", 3, 3)
+	expect(3)
+	nodes.NoError(t, os.Rename(dir+"/a", dir+"/in/a"))
+	writeNumbers(t, dir+"/in/c", 4, 4)
+	expect(4)
+	p.Restart()
+	writeNumbers(t, dir+"/in/d", 5, 5)
+	expect(5)
 }
 
 // req: P-048
