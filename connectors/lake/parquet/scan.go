@@ -7,12 +7,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/nervix-go/nervix/connectors/fileorder"
 	"github.com/nervix-go/nervix/connectors/s3/bucket"
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/codec/arrowcodec"
+	"github.com/nervix-go/nervix/host/codec/hivepath"
 	"github.com/nervix-go/nervix/plugins/fileroot"
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
@@ -185,10 +187,14 @@ func (s *scanner) scan(ctx context.Context) error {
 			s.report(ctx, name, "")
 		}
 	}
+	vanished := map[string]string{} // the names of the files that had delivered rows, by version
 	for name, f := range s.files {
 		if len(objects) == 0 { // an unmounted directory looks like this, so the positions are kept
 			s.catchUp(ctx, f)
 		} else if !listed[name] {
+			if f.hasRows() {
+				vanished[f.version] = name
+			}
 			s.keepPosition(ctx, f)
 			s.forget(ctx, f)
 		}
@@ -196,6 +202,9 @@ func (s *scanner) scan(ctx context.Context) error {
 	var pending []*progress
 	var lastRead fileorder.File
 	for _, o := range objects {
+		if former, ok := vanished[o.version]; ok {
+			s.reportRenamed(ctx, o, former)
+		}
 		if f := s.admit(ctx, o); f != nil {
 			pending = append(pending, f)
 		} else if o.problem == "" && o.modified > lastRead.Modified {
@@ -237,6 +246,17 @@ func (s *scanner) reportLate(ctx context.Context, f *progress, read fileorder.Fi
 	if reason := fileorder.LateGap(f.place(), read); reason != "" && f.next == 0 {
 		s.notify(ctx, func(b *sdk.Batch) { b.Gap(reason, 0) })
 	}
+}
+
+// reportRenamed reports a gap if o is new input, and has the rows of a file that the same listing has lost.
+// Equal files below different key=value directories have different rows.
+func (s *scanner) reportRenamed(ctx context.Context, o object, former string) {
+	_, returned := s.departed[o.id()]
+	if returned || s.hasPosition(o) || !slices.Equal(hivepath.Parse(o.name), hivepath.Parse(former)) {
+		return
+	}
+	reason := fmt.Sprintf("%s seems to be %s under a new name, and is read again; %s", o.name, former, fileroot.RewrittenGap)
+	s.notify(ctx, func(b *sdk.Batch) { b.Gap(reason, 0) })
 }
 
 // checkHistory reports a gap if the first listing lacks a file that the table has read before.

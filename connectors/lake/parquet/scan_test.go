@@ -38,3 +38,18 @@ func TestForgettingAnUnfinishedFileIsAGap(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyANewNameForTheSameRowsIsAGap(t *testing.T) {
+	for name, gap := range map[string]bool{
+		"day=1/b": true, "old/day=1/a": true, "day=2/a": false, "day=1/known": false, "day=1/returned": false,
+	} {
+		s := &scanner{
+			files:    map[string]*progress{"day=1/known": {partition: &partition{object: object{version: "v"}}}},
+			departed: map[fileID]departure{object{name: "day=1/returned", version: "v"}.id(): {}},
+		}
+		s.reportRenamed(t.Context(), object{name: name, version: "v"}, "day=1/a")
+		if got := len(s.unsent) > 0; got != gap {
+			t.Errorf("%s: gap is %t", name, got)
+		}
+	}
+}

@@ -170,6 +170,16 @@ func TestParquetFileThatReturnsIsNotReadAgain(t *testing.T) {
 	expect(6)
 }
 
+func TestRenamedParquetFileIsAGap(t *testing.T) {
+	t.Parallel()
+	dir := inputDir(t)
+	writeNumbers(t, dir+"/in/a", 1, 2)
+	text := program("n I64", fromFiles, toJSON)
+	nodes.RunProgram(t, dir, text, "--data", "state").Must(t)
+	nodes.NoError(t, os.Rename(dir+"/in/a", dir+"/in/b"))
+	nodes.Contains(t, nodes.RunProgram(t, dir, text, "--data", "state").Stderr, "in/b seems to be in/a under a new name")
+}
+
 func TestFollowedParquetFileThatReturnsCountsOnce(t *testing.T) {
 	t.Parallel()
 	p := startNode(t)
