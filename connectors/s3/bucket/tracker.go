@@ -88,7 +88,7 @@ type Tracker struct {
 	lastNumber  uint32
 	queue       []*Part // the rest of the last listing
 	inFlight    []*Part // begun and not completely acknowledged, in order
-	unread      int
+	unread      unreadCounts
 	listed      bool // the last listing yielded all that was left
 	announced   bool // the host knows which of the restored objects are complete
 	listing     chan listing
@@ -199,21 +199,13 @@ func (t *Tracker) Finish(b *sdk.Batch, p *Part, problem error) {
 	b.Progress(p.At.put(make([]byte, PositionBytes)))
 	b.CaughtUp(p.number)
 	if problem == nil {
-		if p.reported {
-			b.Unread(p.Key, "")
-		}
+		t.clearUnread(b, p)
 		return
 	}
 	if !t.follow {
 		b.Incomplete()
 	}
-	if !p.reported && t.unread < maxUnread {
-		b.Unread(p.Key, problem.Error())
-		t.unread++
-	} else if !p.reported {
-		t.log.Warn("an object was not read to its end", "bucket", t.bucket.name, "key", p.Key, "reason", problem)
-	}
-	p.reported = true
+	t.reportUnread(b, p, problem)
 }
 
 // Acknowledge notes that all rows up to a position are durable.

@@ -3,11 +3,16 @@
 package bucket
 
 import (
+	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"reflect"
 	"slices"
 	"testing"
+
+	"github.com/nervix-go/nervix/plugins/sdk"
 )
 
 // A listing that exceeds the limit yields the oldest objects, whatever their keys. Otherwise the floor
@@ -36,4 +41,35 @@ func TestListingKeepsTheOldest(t *testing.T) {
 	if want := []string{"s", "q", "p"}; err != nil || !slices.Equal(keys, want) || !l.more || len(l.known) != 1 {
 		t.Fatalf("got %v, %+v, %v; want %v", keys, l, err, want)
 	}
+}
+
+func TestEveryUnreadObjectStaysReported(t *testing.T) {
+	tracker := &Tracker{bucket: &Bucket{name: "b"}, log: slog.New(slog.DiscardHandler)}
+	problem := errors.New("forbidden")
+	var got, want sdk.Batch
+	expect := func(step string) {
+		t.Helper()
+		if !reflect.DeepEqual(&got, &want) {
+			t.Fatalf("%s: the wrong objects are listed as unread", step)
+		}
+	}
+	parts := make([]Part, maxUnread+2)
+	for n := range parts {
+		parts[n].Key = fmt.Sprint(n)
+		tracker.reportUnread(&got, &parts[n], problem)
+	}
+	for n := range maxUnread + 1 {
+		tracker.clearUnread(&got, &parts[n])
+	}
+	for n := range maxUnread {
+		want.Unread(parts[n].Key, "")
+	}
+	want.Unread("further objects in s3://b/", "they were not read to their end; the node's log names them")
+	expect("one is left")
+
+	tracker.clearUnread(&got, &parts[maxUnread+1])
+	want.Unread("further objects in s3://b/", "")
+	tracker.reportUnread(&got, &Part{Object: Object{Key: "later"}}, problem)
+	want.Unread("later", "forbidden")
+	expect("a later one fails")
 }

@@ -50,6 +50,48 @@ func (t *Tracker) ErrorPart(b *sdk.Batch, p *Part) *Part {
 	return e
 }
 
+// unreadCounts counts the objects that are reported as not read. Up to maxUnread have an entry under their own
+// name. The others share one, so that their table stays marked until the last is read.
+type unreadCounts struct{ named, unnamed int }
+
+// reportUnread lists an object as not read, unless it is already.
+func (t *Tracker) reportUnread(b *sdk.Batch, p *Part, problem error) {
+	if p.reported {
+		return
+	}
+	p.reported = true
+	if t.unread.named < maxUnread {
+		t.unread.named++
+		b.Unread(p.Key, problem.Error())
+		return
+	}
+	t.log.Warn("an object was not read to its end", "bucket", t.bucket.name, "key", p.Key, "reason", problem)
+	p.unnamed = true
+	t.unread.unnamed++
+	if t.unread.unnamed == 1 {
+		b.Unread(t.unnamedEntry(), "they were not read to their end; the node's log names them")
+	}
+}
+
+// clearUnread takes back the report of an object that has now been read.
+func (t *Tracker) clearUnread(b *sdk.Batch, p *Part) {
+	switch {
+	case p.unnamed:
+		t.unread.unnamed--
+		if t.unread.unnamed == 0 {
+			b.Unread(t.unnamedEntry(), "")
+		}
+	case p.reported:
+		t.unread.named--
+		b.Unread(p.Key, "")
+	}
+	p.reported, p.unnamed = false, false
+}
+
+func (t *Tracker) unnamedEntry() string {
+	return "further objects in s3://" + t.bucket.name + "/" + t.prefix
+}
+
 // ArchivedObjects are those of a listing that are archived and unread. They have no position.
 type ArchivedObjects struct {
 	Count int
