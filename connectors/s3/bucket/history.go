@@ -68,6 +68,12 @@ func (t *Tracker) adoptHistory(b *sdk.Batch, listed []uint64) {
 		if !t.follow {
 			b.Incomplete()
 		}
+	case now.count == h.stored.count:
+		b.Gap("objects with old dates have replaced others while the source was stopped, and are skipped; "+
+			"upload them again", 0)
+		if !t.follow {
+			b.Incomplete()
+		}
 	default:
 		t.log.Warn("old objects were removed while the source was stopped; any that arrived with as old a date are skipped",
 			"bucket", t.bucket.name, "prefix", t.prefix, "before", h.stored.count, "now", now.count)

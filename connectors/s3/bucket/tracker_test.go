@@ -73,3 +73,18 @@ func TestEveryUnreadObjectStaysReported(t *testing.T) {
 	want.Unread("later", "forbidden")
 	expect("a later one fails")
 }
+
+func TestExchangedOldObjectsAreAGap(t *testing.T) {
+	for _, c := range []struct {
+		listed []uint64
+		gap    bool
+	}{{[]uint64{1, 2}, false}, {[]uint64{2}, false}, {[]uint64{2, 7}, true}} {
+		tracker := &Tracker{bucket: new(Bucket), log: slog.New(slog.DiscardHandler), follow: true}
+		tracker.history = history{restored: true, stored: digestOf([]uint64{1, 2})}
+		var b sdk.Batch
+		tracker.adoptHistory(&b, c.listed)
+		if gap := !reflect.DeepEqual(&b, new(sdk.Batch)); gap != c.gap {
+			t.Errorf("%v: gap is %t", c.listed, gap)
+		}
+	}
+}
