@@ -119,7 +119,11 @@ func (p *prometheus) Poll(ctx context.Context, due time.Time) error {
 	case err != nil:
 		return fmt.Errorf("the response of %s cannot be read: %w", p.endpoint.Host, err)
 	}
-	if result.warnings != p.warnings && result.warnings != "" {
+	switch {
+	case result.warnings == p.warnings: // a series of equal warnings is reported once
+	case result.missingData != "":
+		p.buffer.gap = fmt.Sprintf("%s has returned a partial result: %.500s", p.endpoint.Host, result.missingData)
+	case result.warnings != "":
 		p.request.Environment.Log.Warn("the query result may be incomplete", "ingestor", p.request.Name,
 			"warnings", fmt.Sprintf("%.500s", result.warnings))
 	}

@@ -4,8 +4,17 @@ package httpconn
 
 import (
 	"encoding/json"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"reflect"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/nervix-go/nervix/plugins/sdk"
+	"github.com/nervix-go/nervix/test/kit/require"
 )
 
 func success(kind, result string) string {
@@ -73,4 +82,36 @@ func FuzzFlatten(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestPartialResultIsAGap(t *testing.T) {
+	warnings := make(chan string, 1)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprintf(w, `{"warnings":[%s],%s`, <-warnings, success("vector", "[]")[1:])
+	}))
+	defer server.Close()
+	p := Prometheus().Source().(*prometheus)
+	_, err := p.Open(t.Context(), sdk.SourceRequest{
+		Client: map[string]string{"addr": server.URL, "timeout_ms": "60000"}, Format: sdk.Format{Name: "json"},
+		Environment: sdk.Environment{Log: slog.New(slog.DiscardHandler)},
+	})
+	require.NoError(t, err)
+	defer p.Close()
+
+	const down = `"remote_read: connection refused"`
+	for n, step := range []struct {
+		warnings string
+		gap      bool
+	}{{"", false}, {`"PromQL info: not a counter"`, false}, {down, true}, {down, false}, {"", false}, {down, true}} {
+		warnings <- step.warnings
+		require.NoError(t, p.Poll(t.Context(), time.Unix(1, 0)))
+		var got, want sdk.Batch
+		require.NoError(t, p.Report(&got))
+		if step.gap {
+			want.Gap(p.endpoint.Host+" has returned a partial result: remote_read: connection refused", 0)
+		}
+		if !reflect.DeepEqual(&got, &want) {
+			t.Errorf("poll %d: want gap %t", n, step.gap)
+		}
+	}
 }
