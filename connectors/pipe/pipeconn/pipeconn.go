@@ -8,6 +8,7 @@ import (
 	"bytes"
 	"io"
 	"os"
+	"slices"
 	"sync"
 
 	"github.com/nervix-go/nervix/connectors/pipe"
@@ -32,6 +33,8 @@ type shared struct {
 	taken bool     // a source has input
 	// left is what the last programs wrote and nobody has settled, for the source that comes back with its identity.
 	left []*backlog
+	// evicted has the identities of the backlogs that left had no room for, oldest first.
+	evicted []string
 
 	outMu     sync.Mutex
 	outHeader []byte // the header that the last rows on Out were written under
@@ -51,8 +54,20 @@ func (s *shared) writeOut(header, rows []byte) error {
 	return err
 }
 
-// maxLeft bounds shared.left: a source that was dropped never comes back.
-const maxLeft = 16
+// These bound shared.left and shared.evicted, because a source that was dropped never comes back.
+const (
+	maxLeft    = 16
+	maxEvicted = 16_384
+)
+
+// leave keeps the backlog of a closed source for its successor. The caller holds mu.
+func (s *shared) leave(b *backlog) {
+	if len(s.left) == maxLeft {
+		s.evicted = append(s.evicted[len(s.evicted)/maxEvicted:], s.left[0].identity)
+		s.left = slices.Delete(s.left, 0, 1)
+	}
+	s.left = append(s.left, b)
+}
 
 // Connector describes and makes the connector. The host decides who may use the streams or run a command.
 func Connector(streams Streams) sdk.Connector {

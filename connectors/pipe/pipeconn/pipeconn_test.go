@@ -5,7 +5,9 @@ package pipeconn
 import (
 	"context"
 	"io"
+	"log/slog"
 	"os"
+	"reflect"
 	"slices"
 	"strings"
 	"syscall"
@@ -17,6 +19,7 @@ import (
 	"github.com/nervix-go/nervix/host/operator/connector"
 	"github.com/nervix-go/nervix/plugins/conformance"
 	"github.com/nervix-go/nervix/plugins/inproc"
+	"github.com/nervix-go/nervix/plugins/sdk"
 	"github.com/nervix-go/nervix/plugins/supervise"
 	"github.com/nervix-go/nervix/plugins/textstream"
 	"github.com/nervix-go/nervix/test/kit/require"
@@ -54,6 +57,30 @@ func TestUnsettledLinesComeAgain(t *testing.T) {
 			t.Errorf("after a: %+v", rest)
 		}
 		src.Close()
+	}
+}
+
+func TestEvictedLinesAreAGap(t *testing.T) {
+	all := new(shared)
+	var identities []string
+	for range maxLeft + 1 {
+		b := newBacklog()
+		all.leave(b)
+		identities = append(identities, b.identity)
+	}
+	for identity, wantGap := range map[string]bool{identities[0]: true, identities[1]: false, "": false} {
+		s := &source{shared: all}
+		_, err := s.Open(t.Context(), sdk.SourceRequest{
+			Client: map[string]string{"command": "true"}, Identity: []byte(identity),
+			Environment: sdk.Environment{FileRoot: t.TempDir(), Log: slog.New(slog.DiscardHandler)},
+		})
+		require.NoError(t, err)
+		var b sdk.Batch // it has no room for rows
+		require.NoError(t, s.Read(t.Context(), &b))
+		if gap := !reflect.DeepEqual(&b, new(sdk.Batch)); gap != wantGap {
+			t.Errorf("identity %q: gap is %t", identity, gap)
+		}
+		require.NoError(t, s.Close())
 	}
 }
 

@@ -40,6 +40,8 @@ type source struct {
 	follow  bool
 	split   framing.Splitter
 	env     sdk.Environment
+	// lostLines means that the predecessor's backlog was evicted, until that is reported.
+	lostLines bool
 }
 
 // Open goes on after the position if its lines are still kept.
@@ -76,6 +78,7 @@ func (s *source) run(command, identity string) (err error) {
 		s.kept = s.left[i]
 		s.left = slices.Delete(s.left, i, i+1)
 	}
+	s.lostLines = slices.Contains(s.evicted, identity)
 	s.killed = make(chan struct{})
 	s.kept.feed(s.program.pipe, s.split, s.keepUnfinished)
 	return nil
@@ -116,6 +119,12 @@ func (s *source) takeInput() error {
 
 // Read waits for the first line only.
 func (s *source) Read(ctx context.Context, b *sdk.Batch) error {
+	if s.lostLines {
+		s.lostLines = false
+		b.Gap(fmt.Sprintf("the unacknowledged lines of the command's last run are lost, because only those of "+
+			"%d stopped sources are kept", maxLeft), 0)
+		return nil
+	}
 	for !b.Full() {
 		if s.kept.Unread() > 0 {
 			s.kept.Read(b)
@@ -224,7 +233,7 @@ func (s *source) Close() error {
 	case s.program == nil:
 		s.taken = false
 	case s.kept.Len() > 0:
-		s.left = append(slices.Delete(s.left, 0, len(s.left)/maxLeft), s.kept)
+		s.leave(s.kept)
 	}
 	return nil
 }
