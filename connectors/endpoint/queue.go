@@ -51,8 +51,9 @@ type queue struct {
 	numbered         uint64 // the last number given
 	// buffered and overhead are the sums over the deliveries.
 	buffered, overhead int64
-	// unreported counts the requests that a pause has buffered or refused, for DESCRIBE.
-	unreported struct{ buffered, refused int }
+	// unreported counts the requests that a pause has buffered or refused, for DESCRIBE. dropped counts those
+	// that have failed after their sender got a 202.
+	unreported struct{ buffered, refused, dropped int }
 	// backlog counts the deliveries that have backlogged set, and their bodies.
 	backlog struct{ requests, bytes int64 }
 }
@@ -108,8 +109,9 @@ func (q *queue) refuses(m httpbody.Message) string {
 func (q *queue) report(b *sdk.Batch) {
 	b.Buffered(q.unreported.buffered)
 	b.Refused(q.unreported.refused)
+	b.Dropped(q.unreported.dropped)
 	b.Backlog(int(q.backlog.requests), q.backlog.bytes)
-	q.unreported.buffered, q.unreported.refused = 0, 0
+	q.unreported.buffered, q.unreported.refused, q.unreported.dropped = 0, 0, 0
 }
 
 func (q *queue) leaveBacklog(d *delivery) {
@@ -206,6 +208,7 @@ func (q *queue) abort(d *delivery, r ingest.Response) {
 // finish responds to a delivery that has been removed from the queue.
 func (q *queue) finish(d *delivery, r ingest.Response) {
 	if d.detached && !r.Accepted() {
+		q.unreported.dropped++
 		q.request.Environment.Log.Warn("a buffered request failed", "ingestor", q.request.Name, "reason", r.Text)
 	}
 	q.buffered, q.overhead = q.buffered-d.buffered, q.overhead-d.overhead
