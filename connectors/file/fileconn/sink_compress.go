@@ -107,8 +107,8 @@ func (s *sink) saveTail(from, size int64) error {
 	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
 		return errors.Join(err, s.root.Remove(name))
 	}
-	s.log.Warn("the output file ended with incomplete or corrupt "+s.format.Name+" data, which was moved aside",
-		"path", s.path, "offset", from, "bytes", size-from, "saved_as", s.root.Path(name))
+	s.request.Warnings.Set("damaged "+s.path, fmt.Sprintf("%s may lack rows: its last %d bytes were incomplete or "+
+		"corrupt %s data, and were moved to %s", s.path, size-from, s.format.Name, s.root.Path(name)))
 	return nil
 }
 

@@ -74,11 +74,11 @@ func TestCompressedOutputSurvivesATornWrite(t *testing.T) {
 			if err := os.Truncate(path, 4096); err != nil {
 				t.Fatal(err)
 			}
-			log := appendTo(t, path, "next\n", false)
+			appendTo(t, path, "next\n", false)
 			wantArchive(t, path, "first\nnext\n")
 			saved, _ := filepath.Glob(dir + "/.*.damaged")
-			if (len(saved) == 0) != intent || (log == "") != intent {
-				t.Errorf("%s, intent record %v: saved %v, log %q", name, intent, saved, log)
+			if (len(saved) == 0) != intent {
+				t.Errorf("%s, intent record %v: saved %v", name, intent, saved)
 			}
 		}
 	}

@@ -68,8 +68,8 @@ func (s *onceSink) Token(ctx context.Context, _ []byte) ([]byte, error) {
 	s.unlockCommits()
 	token := last.of(s.request.ID)
 	if token == nil && last != (storedToken{}) && s.size > 0 {
-		s.log.Warn("the file was written by another emitter or with another data directory, so its rows may repeat",
-			"path", s.path)
+		s.request.Warnings.Set("foreign token",
+			s.path+" was written by another emitter or with another data directory, so its rows may repeat")
 	}
 	return token, nil
 }
