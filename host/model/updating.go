@@ -43,14 +43,22 @@ func backfillsOf(c catalog.Catalog, relay ident.Ref) (ops []string) {
 }
 
 // StaleSinkWarnings returns a warning for each emitter of an updating view, for when the views lose or go
-// back in their state. They then cannot delete the rows that they have forgotten.
+// back in their state. They then cannot delete the rows that they have forgotten. The emitters of a mirror
+// share one warning.
 func StaleSinkWarnings(c catalog.Catalog) (warnings []string) {
+	warned := map[ident.Name]bool{}
 	for def := range c.OfKind(ident.KindEmitter) {
-		from := def.(*ast.CreateEmitter).Inputs.From
-		if len(from) == 1 && c.UpdatingTable(from[0].Relay.Name) != nil {
+		from, mirror := def.(*ast.CreateEmitter).Inputs.From, def.Head().MemberOf
+		switch {
+		case len(from) != 1 || c.UpdatingTable(from[0].Relay.Name) == nil:
+		case mirror == "":
 			warnings = append(warnings, fmt.Sprintf("the sink of EMITTER %s may keep rows that VIEW %s no longer has; "+
 				"to remove them, drop the emitter, empty its target, and create it again",
 				def.DefName(), from[0].Relay.Name))
+		case !warned[mirror]:
+			warned[mirror] = true
+			warnings = append(warnings, fmt.Sprintf("the copies of MIRROR %[1]s may keep rows that its source "+
+				"no longer has; to remove them, run VERIFY MIRROR %[1]s REPAIR", mirror))
 		}
 	}
 	return warnings

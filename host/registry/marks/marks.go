@@ -111,6 +111,9 @@ func (r *Resolver) Report(ref ident.Ref) *loss.Report {
 		Origin: first.origin.Kind.String() + " " + string(first.origin.Name),
 		Cause:  model.InUserTerms(r.definitions, first.Cause),
 	}
+	if origin := r.definitions.Find(first.origin); origin != nil && origin.Head().MemberOf != "" {
+		report.Cause = withMirrorRemedy(report.Cause, origin.Head().MemberOf)
+	}
 	if first.SinceNS != 0 {
 		report.Since = time.Unix(0, first.SinceNS).UTC().Truncate(time.Second)
 	}

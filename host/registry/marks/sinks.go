@@ -36,12 +36,7 @@ func AbandonedRows(d *registry.Domain, before, after catalog.Catalog) (updates [
 			}
 			created := loss.Object{Kind: ident.KindEmitter, Name: writer.StoredAs()}
 			emitter := cmp.Or(next.own(after.Ref(writer)).object, created)
-			mark := registry.SurplusRows(emitter, "from before its input was reset or replaced")
-			if mirror := writer.MemberOf; mirror != "" { // such an emitter cannot be dropped
-				mark.Update.Event.Cause = "the sink may keep rows from before its table was reset; run VERIFY MIRROR " +
-					string(mirror) + " REPAIR"
-			}
-			updates = append(updates, mark)
+			updates = append(updates, registry.SurplusRows(emitter, "from before its input was reset or replaced"))
 		}
 	}
 	return updates
