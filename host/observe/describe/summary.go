@@ -55,7 +55,7 @@ type Summary struct {
 	Kind ident.Kind
 	// Status is one word. Detail explains it or is empty, and has no values of rows.
 	Status, Detail string
-	// Incomplete means that a table or view lacks rows.
+	// Incomplete means that a table, view or emitter is marked.
 	Incomplete bool `json:",omitempty"`
 	// Rows counts those that a relation stores, or that a source has delivered.
 	Rows       *uint64 `json:",omitempty"`

@@ -105,14 +105,19 @@ func (l *lister) anySinkFails(ctx context.Context) bool {
 
 func (l *lister) sinks(ctx context.Context) (list []describe.Summary) {
 	for _, plan := range l.graph.OfKind(ident.KindEmitter) {
-		seen, err := l.inspector.observeOperator(ctx, l.domain, l.graph, plan)
-		if err != nil {
-			list = append(list, unknownSummary(plan.Ref, err))
-			continue
-		}
-		list = append(list, describe.SummarizeSink(plan.Ref, seen))
+		summary := l.sink(ctx, plan)
+		summary.Incomplete = l.marks.Report(plan.Ref) != nil
+		list = append(list, summary)
 	}
 	return list
+}
+
+func (l *lister) sink(ctx context.Context, plan *model.Node) describe.Summary {
+	seen, err := l.inspector.observeOperator(ctx, l.domain, l.graph, plan)
+	if err != nil {
+		return unknownSummary(plan.Ref, err)
+	}
+	return describe.SummarizeSink(plan.Ref, seen)
 }
 
 // sources lists the ingestors that users have written, and the tables that have a source.

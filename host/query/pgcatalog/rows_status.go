@@ -78,7 +78,7 @@ func sinkStatusRows(c *catalog, emit func(columns)) {
 	for _, s := range c.list(describe.ListSinks) {
 		emit(columns{
 			"name": string(s.Name), "status": s.Status, "detail": nullIfZero(s.Detail),
-			"lag_seconds": secondsOrNull(s.Lag), "pending": countOrNull(s.Backlog),
+			"lag_seconds": secondsOrNull(s.Lag), "pending": countOrNull(s.Backlog), "incomplete": s.Incomplete,
 		})
 	}
 }

@@ -56,6 +56,34 @@ func TestRestoredTargetIsRepaired(t *testing.T) {
 	m.awaitCopy("t", "TABLE t")
 }
 
+func TestRestoredMirrorIsMarkedUntilItIsRepaired(t *testing.T) {
+	t.Parallel()
+	m := newMirrored(t, "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1); CREATE TABLE u AS TABLE t; "+
+		"ALTER TABLE u ADD PRIMARY KEY (id)")
+	s := m.Serve().DialDomain("d")
+	m.Apply(m.program(createMirror + "START;"))
+	nodes.Equal(t, verified(s, ""), "t 1 0 0 0 u 1 0 0 0")
+	m.Nervix("backup", "domain", "d", "--output", "d.tar").Must(t)
+
+	// The copy gets a row that neither the backup nor the source has.
+	m.source.query("INSERT INTO t VALUES (2)")
+	m.awaitCopy("t", "TABLE t")
+	m.Exec("d", "STOP; DROP DOMAIN d")
+	m.source.query("DELETE FROM t WHERE id = 2")
+
+	const remedy = "run VERIFY MIRROR shop REPAIR"
+	restore := m.Nervix("restore", "domain", "d", "--input", "d.tar", "--resume")
+	restore.Must(t)
+	nodes.Equal(t, strings.Count(restore.Stdout+restore.Stderr, remedy), 1)
+	nodes.Contains(t, s.Do("DESCRIBE EMITTER shop_t").Text, "that the restored backup lacks; "+remedy)
+	const marked = "SELECT count(*) AS n FROM nervix.sinks WHERE incomplete FORMAT JSON"
+	nodes.Contains(t, s.Do(marked).Data, `"n":2`)
+
+	verified(s, "REPAIR")
+	m.target.want("TABLE t", "1")
+	nodes.Contains(t, s.Do(marked).Data, `"n":0`)
+}
+
 func TestFaultyCopyStopsNoOtherRepair(t *testing.T) {
 	t.Parallel()
 	m := newMirrored(t, `CREATE TABLE a (id int PRIMARY KEY, list int[]); INSERT INTO a VALUES (1, '{1,2}');
