@@ -56,6 +56,8 @@ type node struct {
 	copies  *replica.Copies
 	stop    func() // nil when it is down
 
+	warnings lineCounter
+
 	deaf          atomic.Bool // it neither learns nor proposes entries
 	cannotPropose atomic.Bool
 	syncTime      atomic.Int64 // of its disk
@@ -69,6 +71,14 @@ type node struct {
 	failedOpens atomic.Int64
 	// beforeOpen, if set, is called before it opens a file, or creates a segment or a file of deltas.
 	beforeOpen atomic.Pointer[func(path string)]
+}
+
+// lineCounter counts the records of a log.
+type lineCounter struct{ atomic.Int64 }
+
+func (c *lineCounter) Write(line []byte) (int, error) {
+	c.Add(1)
+	return len(line), nil
 }
 
 // inCluster gives n1 a domain that has run, with its next nodes as replicas.
@@ -152,7 +162,8 @@ func (c *cluster) start(id ident.Node, replayed *registry.State) *node {
 	c.must(err)
 	n.copies = replica.New(replica.Config{
 		Node: id, Store: slowStore{n.store, n}, Network: watchedNetwork{n.network, n},
-		Proposer: proposer{c, n}, Log: quiet,
+		Proposer: proposer{c, n},
+		Log:      slog.New(slog.NewTextHandler(&n.warnings, &slog.HandlerOptions{Level: slog.LevelWarn})),
 	})
 	n.deaf.Store(replayed != nil)
 	ctx, cancel := context.WithCancel(context.Background())

@@ -5,8 +5,10 @@ package replica
 import (
 	"context"
 	"slices"
+	"sync/atomic"
 
 	"github.com/nervix-go/nervix/host/clock/fifo"
+	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/cluster/peer"
 	"github.com/nervix-go/nervix/host/registry"
 	"github.com/nervix-go/nervix/host/storage/state"
@@ -29,17 +31,33 @@ type feed struct {
 	lastErr   error  // why the last session ended; cleared by the next confirmation
 }
 
+// run opens one session after another until ctx ends.
+//
+// A session that has caught up can end without a fault. Each node deletes the state of a dropped operator
+// when it applies the drop, so a replica may reject the last deltas with state.stale. The next session
+// repairs that, so run warns only if that fails too.
 func (f *feed) run(ctx context.Context) {
+	const warning = "replication failed; acknowledgements wait until the replica recovers or is replaced"
 	log := f.p.log.With("replica", f.replica.Node.String())
-	retry(ctx, log, "replication failed; acknowledgements wait until the replica recovers or is replaced", func() error {
-		err := f.connect(ctx)
+	attempt := func() error {
+		var caughtUp atomic.Bool
+		err := f.connect(ctx, &caughtUp)
 		f.p.change(func() { f.lastErr = err })
+		if caughtUp.Load() {
+			return nil
+		}
 		return err
-	})
+	}
+	delay := osclock.FixedBackoff(retryInterval)
+	for retry(ctx, log, warning, attempt) {
+		if osclock.Wait(ctx, delay.Next()) != nil {
+			return
+		}
+	}
 }
 
-// connect runs one session and returns the error that ended it.
-func (f *feed) connect(ctx context.Context) error {
+// connect runs one session and returns the error that ended it. It sets caughtUp once the copies are equal.
+func (f *feed) connect(ctx context.Context, caughtUp *atomic.Bool) error {
 	s, err := f.p.dial(ctx, f.replica.Node, kindFeed, f.replica.Since, peer.DefaultTimeout)
 	if err != nil {
 		return err
@@ -55,7 +73,9 @@ func (f *feed) connect(ctx context.Context) error {
 	s.work.Go(func() {
 		if err := f.catchUp(s); err != nil {
 			s.fail(err)
+			return
 		}
+		caughtUp.Store(true)
 	})
 	for next := uint64(0); err == nil; {
 		if writes := f.unconfirmed(next); len(writes) > 0 {

@@ -82,6 +82,34 @@ func TestADeltaWaitsForItsReplicaAndSurvivesTheOwner(t *testing.T) {
 	})
 }
 
+// A replica deletes the state of a dropped operator when it applies the drop, which may be before the owner does.
+func TestOnlyALastingFailureIsLogged(t *testing.T) {
+	inCluster(t, 3, func(c *cluster) {
+		journal := c.openJournal(c.own())
+		for range 2 {
+			c.ends(appendTo(journal, "a"), "")
+			swept := make(chan error, 1)
+			isJournal := func(id keyed.ID) bool { return id == journalID }
+			c.nodes[2].store.SweepKeyed(isJournal, func(err error) { swept <- err })
+			c.must(<-swept)
+			c.must(<-appendTo(journal, "b"))
+			pass(time.Second)
+		}
+		if n := c.nodes[1].warnings.Load(); n != 0 {
+			c.t.Errorf("got %d warnings for deleted state, want none", n)
+		}
+
+		c.crash(2, 0)
+		done := appendTo(journal, "c")
+		pass(time.Minute)
+		if c.nodes[1].warnings.Load() == 0 {
+			c.t.Error("got no warning for a replica that is down")
+		}
+		c.heal(2)
+		c.must(<-done)
+	})
+}
+
 // A snapshot of large state would stop acknowledgements for minutes.
 func TestAReplicaThatMissedOneDeltaGetsNoSnapshot(t *testing.T) {
 	for _, restart := range []bool{false, true} {
