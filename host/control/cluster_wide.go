@@ -5,6 +5,7 @@ package control
 import (
 	"context"
 	"math"
+	"slices"
 	"strings"
 	"time"
 
@@ -60,7 +61,8 @@ func (ld *Leader) dropCluster(h call, s *ast.Drop) response {
 	if err := ld.members.AwaitStopped(ld.ctx, s.Name.Name); err != nil {
 		return h.failure(err)
 	}
-	notices := append(ld.abandonedSlots(s.Name.Name), ld.pointBeforeDropDomain(h, s.Name.Name)...)
+	notices := slices.Concat(
+		ld.abandonedSlots(s.Name.Name), ld.unwrittenRows(s.Name.Name), ld.pointBeforeDropDomain(h, s.Name.Name))
 	a, _ := ld.commitCommand(h, &registry.Command{
 		Body: ld.dropBody(s.Name.Name), Text: subject(s) + " dropped", Notices: notices,
 	})

@@ -17,7 +17,7 @@ import (
 	"github.com/nervix-go/nervix/host/registry"
 )
 
-// countTimeout bounds how long a START waits for the number of entries that it erases.
+// countTimeout bounds how long a START or a DROP DOMAIN waits for the number of entries or rows that it erases.
 const countTimeout = 5 * time.Second
 
 // erasedBy returns the warnings about what a START is about to erase. It must be called before the
@@ -100,4 +100,26 @@ func (ld *Leader) abandonedSlots(domain ident.Domain) []registry.Notice {
 		return nil
 	}
 	return warningNotices(model.AbandonedSlots(planner.WithoutHeld(d, at.Catalog), catalog.New(domain, nil))...)
+}
+
+// unwrittenRows warns of each emitter of a stopped domain that has queued or rejected rows, which a drop of the
+// domain discards. It omits those whose owners do not respond in time.
+func (ld *Leader) unwrittenRows(domain ident.Domain) (warnings []registry.Notice) {
+	d := ld.State().Domains[domain]
+	if d == nil || d.Status == registry.Running || d.Generation == 0 {
+		return nil
+	}
+	ctx, cancel := osclock.WithTimeout(ld.ctx, countTimeout)
+	defer cancel()
+	for key := range d.OfKind(ident.KindEmitter) {
+		status, err := statusOf[emitterStatus](ctx, ld.core, key.In(domain))
+		if rows := status.QueuedRows + status.Pending.Count; err == nil && rows > 0 {
+			text := fmt.Sprintf("the unwritten rows of %s are discarded (rows: %d)", object(key.Kind, key.Name), rows)
+			warnings = append(warnings, warningNotice(text))
+		}
+		if ctx.Err() != nil {
+			break
+		}
+	}
+	return warnings
 }

@@ -79,6 +79,14 @@ func TestNewEmitterWaitsForTheQueueOfADroppedOne(t *testing.T) {
 	f.awaitEqual(func() []string { return []string{f.view("totals"), f.sink("dir/out")} })
 }
 
+func TestDroppingADatabaseWarnsOfItsQueues(t *testing.T) {
+	t.Parallel()
+	f, _ := startBlocked(t)
+	text := f.Do("DROP DATABASE d").Text
+	nodes.Contains(t, text, "the unwritten rows of EMITTER blocked are discarded (rows: 3)")
+	nodes.Equal(t, strings.Count(text, "unwritten"), 1)
+}
+
 func TestDiscardingTheDeletesOfAnOldKeyMarksTheSuccessor(t *testing.T) {
 	t.Parallel()
 	f, repair := startBlocked(t)
