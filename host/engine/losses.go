@@ -77,6 +77,9 @@ func (r *lossRecorder) Record(ref ident.Ref, u loss.Update, durable func()) (wai
 			objects = []loss.Object{object}
 		}
 	}
+	if ref.Kind == ident.KindWASM && u.Kind == loss.MissedChange { // likewise for lost timeouts
+		objects = slices.Concat(objects, r.emittersOutsideSQL(ref))
+	}
 	if u.Op == loss.SetConflict { // conflicts end with their table
 		objects = nil
 		if d := r.x.current().domain; d.Definitions.Has(keyOf(ref)) {
@@ -106,6 +109,18 @@ func (r *lossRecorder) Record(ref ident.Ref, u loss.Update, durable func()) (wai
 		}
 	}
 	return pending.Add(-1) > 0
+}
+
+// emittersOutsideSQL returns the emitters downstream of an operator that model.LossTargets omits.
+func (r *lossRecorder) emittersOutsideSQL(operator ident.Ref) (objects []loss.Object) {
+	t := r.x.current()
+	definitions := t.graph.Catalog()
+	for _, ref := range definitions.AllDownstream(operator) {
+		if ref.Kind == ident.KindEmitter && !model.ReadsSQL(definitions, ref) {
+			objects = append(objects, t.domain.MarkObject(keyOf(ref)))
+		}
+	}
+	return objects
 }
 
 // WasReported implements stateful.MarkReader.

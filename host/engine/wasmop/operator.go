@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"fmt"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -15,6 +16,7 @@ import (
 	"github.com/nervix-go/nervix/host/cluster/standby"
 	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/ident"
+	"github.com/nervix-go/nervix/host/kernel/loss"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/operator/runtime"
@@ -81,9 +83,35 @@ func (b *Backend) New(plan *model.WASM, s runtime.Setup, env operator.Env) (*Ope
 	o.installed.Store(&revision{plan, d.Lifetimes(ref.Name)})
 	context.AfterFunc(env.Context, env.Clock.Notify(o.Recheck))
 	if b.node.Standby != nil {
-		o.tracker = b.node.Standby.Track(d, ident.Task{Ref: ref, Subtask: env.Subtask}, o.Processor)
+		// A live change hands the timeouts over, or warns of their loss.
+		var markLost standby.MarkLostTimeouts
+		if s.Losses != nil && env.Predecessor == nil && len(env.Rescaled) == 0 {
+			markLost = lostTimeoutsMarker(s.Losses, ref)
+		}
+		o.tracker = b.node.Standby.Track(d, ident.Task{Ref: ref, Subtask: env.Subtask}, o.Processor, markLost)
 	}
 	return o, nil
+}
+
+// lostTimeoutsMarker returns a function that marks the views and emitters downstream of a processor.
+func lostTimeoutsMarker(losses runtime.LossRecorder, processor ident.Ref) standby.MarkLostTimeouts {
+	return func(ctx context.Context, branches int, id uint64) error {
+		cause := fmt.Sprintf("a failover, move or restart has lost pending timeouts of its guests (branches: %d)",
+			branches)
+		update := loss.Update{
+			Op: loss.Add, Event: loss.Event{Kind: loss.MissedChange, Count: 1, Cause: cause}, IDs: []uint64{id},
+		}
+		durable := make(chan struct{})
+		if !losses.Record(processor, update, func() { close(durable) }) {
+			return nil
+		}
+		select {
+		case <-durable:
+			return nil
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
 }
 
 // inherit takes over those live branches of a replaced operator that belong to o's subtask, and their

@@ -68,7 +68,7 @@ func onLimitedFarm(t *testing.T, limits standby.Config, use func(f *clusterFarm)
 			c.Node = f.domain().Owner()
 			m := f.members[c.Node]
 			c.Store, c.Kinds.WASM.Checkpoints, c.Standby = m.store, nil, m.standby
-			c.Prepare = m.standby.Prepare
+			c.Prepare, c.CommitMarks = m.standby.Prepare, f.commitMarks
 		}
 		f.open()
 		f.pass(time.Second)
@@ -118,6 +118,11 @@ func (f *clusterFarm) Propose(ctx context.Context, b registry.Body) error {
 	}
 	_, err := f.log.Propose(ctx, stored.EncodeCommand(&registry.Command{UTC: osclock.UTC(), Body: b}))
 	return err
+}
+
+func (f *clusterFarm) commitMarks(ctx context.Context, marks *registry.UpdateMarks) (ident.Revision, error) {
+	result, err := f.log.Propose(ctx, stored.EncodeCommand(&registry.Command{UTC: osclock.UTC(), Body: marks}))
+	return result.Revision, err
 }
 
 func (f *clusterFarm) commit(b registry.Body) { f.must(f.Propose(f.t.Context(), b)) }
@@ -187,6 +192,53 @@ func TestGuestsGoOnWithoutTheirOwner(t *testing.T) {
 		f.flow("b.ask", "ask1")
 		f.describes(`"generation":4`)
 	})
+}
+
+func TestLostTimeoutsMarkTheEmitter(t *testing.T) {
+	const mark = "...1 missed change...WASM PROCESSOR watch: a failover, move or restart has lost pending timeouts " +
+		"of its guests (branches: 2)..."
+	failOver := func(f *clusterFarm) { f.loseOwner("") }
+	rename := func(f *clusterFarm) { f.do("ALTER RELAY alarms RENAME TO alerts") }
+	wait := func(f *clusterFarm) { f.pass(15 * time.Second) }
+	restart := func(f *clusterFarm) { f.restart() }
+	stopAndStart := func(f *clusterFarm) { f.do("STOP"); f.do("START") }
+	type steps = []func(*clusterFarm)
+	for name, c := range map[string]struct {
+		rows   string
+		steps  steps
+		marked bool
+	}{
+		"failover":              {"a.wait b.wait c", steps{failOver}, true},
+		"restart":               {"a.wait b.wait c", steps{restart}, true},
+		"rename, then failover": {"a.wait b.wait", steps{rename, failOver}, true},
+		"rename":                {"a.wait", steps{rename}, false},
+		"STOP, which warns":     {"a.wait", steps{stopAndStart}, false},
+		"no timeout":            {"a", steps{failOver}, false},
+		"it has expired":        {"a.wait", steps{wait, failOver}, false},
+		"init requests one":     {"timed.wait", steps{failOver}, false},
+		"it is for a held row":  {"a.linger", steps{failOver}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onClusterFarm(t, func(f *clusterFarm) {
+				f.commit(&registry.RaiseVersion{Version: registry.CurrentVersion})
+				f.assign(1, 0, 2)
+				for row := range strings.FieldsSeq(c.rows) {
+					f.add(row)
+				}
+				for _, step := range c.steps {
+					f.pass(time.Second)
+					step(f)
+				}
+				f.pass(time.Second)
+				text := f.do("DESCRIBE EMITTER sink").Text
+				if c.marked {
+					f.is("DESCRIBE", text, mark)
+				} else {
+					f.is("marked", strings.Contains(text, "incomplete"), "false")
+				}
+			})
+		})
+	}
 }
 
 func TestASilentReplica(t *testing.T) {

@@ -118,7 +118,7 @@ func onFarm(t *testing.T, use func(f *farm), edits ...string) {
 }
 
 // script counts rows. `ask` wants a reset unless the guest is fresh, `wait` a timeout, `keep` stays
-// past a flush once, `hold` until the flush.
+// past a flush once, `hold` until the flush. `linger` is both `wait` and `hold`.
 func (f *farm) script() script {
 	s, plain := counting(), counting()
 	var kept atomic.Bool
@@ -151,6 +151,10 @@ func (f *farm) script() script {
 			g.counter = -1 // this row makes it 0
 		case act == "wait":
 			g.after(int64(10 * time.Second))
+		case act == "linger":
+			g.after(int64(10 * time.Second))
+			g.kept = append(g.kept, keptRow{token: in.tokens[0]})
+			return 0
 		case act == "slow":
 			time.Sleep(70 * time.Second)
 		case act == "keep" && !kept.Swap(true):

@@ -31,6 +31,7 @@ type detachedGuest struct {
 	guest     protocol.Guest
 	handle    int64 // of the next timeout
 	deadlines deadlines
+	awaited   awaitedTimeout
 	memory    uint64 // in bytes
 	binding   []byte // see state.binding
 }
@@ -55,7 +56,7 @@ func (s *state) detach(l *lanes.Lane) {
 	p.mu.detached[s.print] = detachedGuest{
 		key: s.b.Key, stateKey: s.where(), settings: pause.before,
 		guest: s.instance.guest, handle: s.instance.handle, deadlines: slices.Clone(s.instance.timeouts.heap),
-		memory: s.metrics.memory.Load(), binding: s.binding,
+		awaited: s.instance.timeouts.awaited, memory: s.metrics.memory.Load(), binding: s.binding,
 	}
 	s.forget(l)
 	s.release()
@@ -115,7 +116,7 @@ func (s *state) attach(l *lanes.Lane) (guest protocol.Guest, memory uint64) {
 		s.binding = g.binding
 	}
 	s.instance.handle = g.handle
-	s.instance.timeouts.heap = g.deadlines
+	s.instance.timeouts.heap, s.instance.timeouts.awaited = g.deadlines, g.awaited
 	p.timeouts.Add(int64(len(g.deadlines)))
 	s.started(l, g.memory)
 	return g.guest, g.memory

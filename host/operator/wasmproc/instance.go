@@ -66,6 +66,7 @@ func (s *state) spawn(l *lanes.Lane, saved operator.Checkpoint) (guest protocol.
 		return nil, 0, outcomeOf(f, lost)
 	}
 	_ = s.ask(now, asked) // fewer than one operation may ask for
+	s.instance.timeouts.awaited.requestsInInit = len(asked) > 0
 	s.started(l, answer.Memory)
 	return guest, answer.Memory, fine
 }

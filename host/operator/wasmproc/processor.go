@@ -82,6 +82,7 @@ type Processor struct {
 	unsaved struct{ authority, snapshot, persistence, replication atomic.Uint64 }
 
 	instances, made, lost, recycled atomic.Uint64
+	waitingChanges                  atomic.Uint64 // of metrics.waiting, in all branches
 
 	errors reporter
 	live   branchSet

@@ -23,6 +23,8 @@ type timeouts struct {
 	heap  deadlines
 	timer lanes.Timer
 	due   bool // the earliest was reached
+
+	awaited awaitedTimeout
 }
 
 type deadline struct {
@@ -56,7 +58,9 @@ func (s *state) ask(now vtime.Logical, asked []protocol.Timeout) error {
 		if err != nil {
 			at = vtime.LogicalFromNS(1<<63 - 1)
 		}
-		heap.Push(&s.instance.timeouts.heap, deadline{at, t.Handle})
+		next, awaited := deadline{at, t.Handle}, &s.instance.timeouts.awaited
+		heap.Push(&s.instance.timeouts.heap, next)
+		awaited.requested = later(awaited.requested, next)
 		s.p.timeouts.Add(1)
 	}
 	return nil
@@ -98,9 +102,14 @@ func (a *alarm) Run(l *lanes.Lane) {
 
 // nextDue takes the deadline that was reached.
 func (s *state) nextDue() (handle int64) {
-	s.instance.timeouts.due = false
+	t := &s.instance.timeouts
+	t.due = false
 	s.p.timeouts.Add(-1)
-	return heap.Pop(&s.instance.timeouts.heap).(deadline).handle
+	reached := heap.Pop(&t.heap).(deadline)
+	if reached == t.awaited.last {
+		t.awaited.last = deadline{}
+	}
+	return reached.handle
 }
 
 // forget drops all timeouts with their instance.
@@ -108,6 +117,8 @@ func (s *state) forget(l *lanes.Lane) {
 	l.Disarm(&s.instance.timeouts.timer)
 	s.p.timeouts.Add(-int64(len(s.instance.timeouts.heap)))
 	s.instance.timeouts.heap, s.instance.timeouts.due = nil, false
+	s.instance.timeouts.awaited = awaitedTimeout{}
+	s.updateAwaited(false)
 }
 
 // checkTimeouts fails with wasm.output if one instance may not have so many pending timeouts.

@@ -124,7 +124,9 @@ func (s *state) finish(l *lanes.Lane) {
 	}
 	s.pending.Finish()
 	if s.pending.Ledger != nil {
-		put(&s.metrics.held, uint64(s.pending.Ledger.Live()))
+		held := s.pending.Ledger.Live()
+		put(&s.metrics.held, uint64(held))
+		s.updateAwaited(held > 0)
 	}
 	s.proceed(l)
 }
