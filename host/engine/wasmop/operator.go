@@ -64,7 +64,7 @@ func (b *Backend) New(plan *model.WASM, s runtime.Setup, env operator.Env) (*Ope
 	var err error
 	o.Processor, err = wasmproc.New(wasmproc.Config{
 		Plan: &private, Subtask: env.Subtask, Targets: s.Targets, Modules: b.config.Modules,
-		Checkpoints: o.store, Resets: resets{o},
+		Checkpoints: o.store, Resets: resets{o}, Losses: s.Losses,
 		DomainCreated: uint64(d.Created), DomainType: d.Pace.String(),
 		Created: uint64(d.Definitions.At(registry.Key{Kind: ref.Kind, Name: ref.Name}).Created),
 		Schemas: plan.Schemas(), Lifetimes: d.Lifetimes(ref.Name),

@@ -118,7 +118,7 @@ func onFarm(t *testing.T, use func(f *farm), edits ...string) {
 }
 
 // script counts rows. `ask` wants a reset unless the guest is fresh, `wait` a timeout, `keep` stays
-// past a flush once, `hold` until the flush. `linger` is both `wait` and `hold`.
+// past a flush once, `hold` until the flush. `linger` is both `wait` and `hold`, and `refuse` is a message error.
 func (f *farm) script() script {
 	s, plain := counting(), counting()
 	var kept atomic.Bool
@@ -151,6 +151,9 @@ func (f *farm) script() script {
 			g.counter = -1 // this row makes it 0
 		case act == "wait":
 			g.after(int64(10 * time.Second))
+		case act == "refuse":
+			g.emit(envelope().generated([]string{}, []int64{}).to("alarms", "gen0", "gen1").failed("no such bed", in.tokens[0]).message())
+			return 0
 		case act == "linger":
 			g.after(int64(10 * time.Second))
 			g.kept = append(g.kept, keptRow{token: in.tokens[0]})

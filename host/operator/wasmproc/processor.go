@@ -52,6 +52,8 @@ type Config struct {
 	Lanes     *lanes.Executor
 	Benches   runtime.Benches
 	Alloc     memory.Allocator
+	// Losses may be nil.
+	Losses runtime.LossRecorder
 	// Random fills a slice with random bytes; from any goroutine.
 	Random func([]byte)
 	Log    *slog.Logger
@@ -131,7 +133,10 @@ func New(c Config) (*Processor, error) {
 	if c.Plan.Branch != nil {
 		nc.TTL, nc.MaxInstances = c.Plan.Branch.TTL, c.Plan.Branch.InstancesOf(c.Subtask)
 	}
-	setup := runtime.Setup{Plan: &c.Plan.Node, Targets: c.Targets, Clock: c.Clock, Lanes: c.Lanes, Benches: c.Benches, Alloc: c.Alloc, Log: c.Log}
+	setup := runtime.Setup{
+		Plan: &c.Plan.Node, Targets: c.Targets, Losses: c.Losses,
+		Clock: c.Clock, Lanes: c.Lanes, Benches: c.Benches, Alloc: c.Alloc, Log: c.Log,
+	}
 	p.Base = runtime.NewBase(setup, nc, p)
 	for range c.Lanes.Len() {
 		kit, err := newKit(p)

@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package wasmproc_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestSkippedRowsMarkTheViewsDownstream(t *testing.T) {
+	const route = "TO alarms ON MESSAGE ERROR LOG ON GLOBAL"
+	for name, c := range map[string]struct{ row, route, cause string }{
+		"the guest refuses it": {"a.refuse", "TO alarms ON MESSAGE ERROR WARN", "no such bed"},
+		"its route fails":      {"a", "TO alarms WHERE 1 / (level - 1) > 0 ON MESSAGE ERROR WARN", "zero"},
+		"IGNORE":               {"a.refuse", "TO alarms ON MESSAGE ERROR IGNORE", ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onClusterFarm(t, func(f *clusterFarm) {
+				f.do("CREATE VIEW counted AS SELECT count(*) AS n FROM alarms")
+				f.do("ACKNOWLEDGE VIEW counted") // it has missed the earlier rows
+				f.add(c.row)
+				f.pass(time.Second)
+				f.is("acknowledgements", len(f.source.Acks()), "1")
+				text := f.do("DESCRIBE VIEW counted").Text
+				if c.cause == "" {
+					f.is("marked", strings.Contains(text, "incomplete"), "false")
+				} else {
+					f.is("DESCRIBE", text, "...incomplete: 1 skipped row; first cause: WASM PROCESSOR watch: ..."+c.cause+"...")
+				}
+			}, route, c.route+" ON GLOBAL")
+		})
+	}
+}
