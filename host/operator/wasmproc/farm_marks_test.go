@@ -32,3 +32,26 @@ func TestSkippedRowsMarkTheViewsDownstream(t *testing.T) {
 		})
 	}
 }
+
+func TestEvictionBeforeATimeoutMarksTheEmitter(t *testing.T) {
+	for name, c := range map[string]struct {
+		row, ttl string
+		marked   bool
+	}{
+		"before the timeout": {"a.wait", "TTL 2s", true},
+		"after the timeout":  {"a.wait", "TTL 25s", false},
+		"a periodic timeout": {"ticking.wait", "TTL 25s", false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onClusterFarm(t, func(f *clusterFarm) {
+				f.flow(c.row, "wait1")
+				f.pass(time.Minute)
+				f.is("guests", f.fakes.left(), "0")
+				text := f.do("DESCRIBE EMITTER sink").Text
+				if strings.Contains(text, "was evicted before the timeout of its guest") != c.marked {
+					t.Errorf("want marked to be %v, got\n%s", c.marked, text)
+				}
+			}, "TTL 5m", c.ttl)
+		})
+	}
+}

@@ -165,6 +165,12 @@ func (f *farm) script() script {
 		}
 		return plain.batch(g, in)
 	}
+	s.timeout = func(g *guest, _ int64) int32 {
+		if strings.Contains(g.key(), "ticking") {
+			g.after(int64(10 * time.Second))
+		}
+		return 0
+	}
 	s.flush = func(g *guest) int32 {
 		f.step()
 		for _, k := range g.kept {

@@ -233,6 +233,7 @@ func (p *Processor) Quiet(b *runtime.Branch) bool {
 // Evicted implements runtime.Evictor: the instance stops without a flush, the checkpoint stays.
 func (p *Processor) Evicted(l *lanes.Lane, b *runtime.Branch) {
 	if s, ok := b.State.(*state); ok {
+		s.markEvictedTimeout()
 		s.end(l, errEvicted(p.plan.Ref))
 	}
 }
