@@ -172,6 +172,7 @@ func (t *transport) connect(ctx context.Context, to ident.Node) *connection {
 type connection struct {
 	t              *transport
 	votes, entries queue
+	probe          largeProbe
 	cancel         context.CancelFunc
 	senders        sync.WaitGroup
 }
@@ -193,6 +194,7 @@ func (c *connection) SendMessageBatch(batch raftpb.MessageBatch) error {
 		switch {
 		case m.Type == raftpb.Heartbeat && !newCommit && c.t.log.State().Nodes[ident.Node(m.To)].Worker:
 			// Workers hold no elections, so the slower rate of sendHeartbeats is enough.
+		case m.Type == raftpb.Replicate && !c.probe.admit(&m, c.entries.bytes.Load() > 0):
 		case m.Type == raftpb.Replicate, len(m.Entries) > 0:
 			entries.Requests = append(entries.Requests, m)
 		case m.Type != raftpb.Propose:

@@ -51,8 +51,9 @@ func TestAFollowerThatTakesNoEntries(t *testing.T) {
 		})
 		c, _ := carrier.GetConnection(t.Context(), address(2))
 		defer c.Close()
-		for range 20 {
-			_ = c.SendMessageBatch(raftpb.MessageBatch{Requests: []raftpb.Message{{Type: raftpb.Replicate, Entries: []raftpb.Entry{{Cmd: make([]byte, 1<<20)}}}}})
+		for index := range uint64(20) {
+			m := raftpb.Message{Type: raftpb.Replicate, LogIndex: index, Entries: []raftpb.Entry{{Cmd: make([]byte, 1<<20)}}}
+			_ = c.SendMessageBatch(raftpb.MessageBatch{Requests: []raftpb.Message{m}})
 		}
 		if held := c.(*connection).entries.bytes.Load(); held > 17<<20 {
 			t.Errorf("%d bytes wait", held)
