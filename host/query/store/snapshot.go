@@ -5,12 +5,9 @@ package store
 import (
 	"cmp"
 	"context"
-	"io"
 	"slices"
 	"sync"
 	"time"
-
-	"github.com/apache/arrow-go/v18/arrow"
 
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/flow/epoch"
@@ -321,47 +318,4 @@ func closeAll(sources []source) {
 	for _, s := range sources {
 		s.close()
 	}
-}
-
-// scanRows implements query.Rows. Its sources take turns, so that all owners work at once.
-type scanRows struct {
-	// snapshot is nil for a restore point.
-	snapshot *snapshot
-	relation ident.Name
-	sources  []source
-	memory   scanMemory
-	turn     int
-	err      error
-}
-
-func (r *scanRows) Next(ctx context.Context) (arrow.RecordBatch, error) {
-	for len(r.sources) > 0 {
-		if ctx.Err() != nil {
-			return nil, context.Cause(ctx)
-		}
-		r.turn = (r.turn + 1) % len(r.sources)
-		p, err := r.sources[r.turn].next(ctx)
-		if r.snapshot != nil && r.snapshot.expired() {
-			err = errSnapshotOld
-		}
-		if err != nil {
-			r.err = explain(r.relation, err)
-			r.Close()
-			break
-		}
-		if p.last {
-			r.sources[r.turn].close()
-			r.sources = slices.Delete(r.sources, r.turn, r.turn+1)
-		}
-		if p.rows != nil {
-			return p.rows, nil
-		}
-	}
-	return nil, cmp.Or(r.err, io.EOF)
-}
-
-func (r *scanRows) Close() {
-	closeAll(r.sources)
-	r.sources = nil
-	r.memory.close()
 }
