@@ -132,7 +132,7 @@ func (c *operatorCursor) next() (_ arrow.RecordBatch, err error) {
 
 func (c *operatorCursor) start() (err error) {
 	switch join := model.PlanOf[model.Joiner](c.plan.node); {
-	case c.unread != nil: // a partitionedCursor has chosen the order
+	case c.unread != nil: // the cursor that has partitioned the inputs has chosen the order
 	case join == nil:
 		c.unread = []int{0}
 	default:

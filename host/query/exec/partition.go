@@ -20,9 +20,9 @@ import (
 )
 
 // A query that runs out of memory before its first result starts again over the same snapshot, with
-// its largest operator partitioned. If a single key is still too large, it gets a machine, which spills
-// to a stateLog. A query that fits in memory thus pays nothing, and one that does not restarts at most
-// once for each operator.
+// its largest operator partitioned; see bucketedCursor. If a single key is still too large, it gets a machine,
+// which spills to a stateLog. A query that fits in memory thus pays nothing, and one that does not restarts at
+// most once for each operator.
 
 const (
 	// A partition, and the buffer of each input, takes this fraction of the query's memory, up to a limit.
@@ -34,8 +34,6 @@ const (
 	restartDivisor = 16
 	// hashPrefixBytes is the size of the hash and the sequence number before each spilled row.
 	hashPrefixBytes = 16
-	// bucketBits is the number of leading bits of a hash by which the sizes of spilled rows are counted.
-	bucketBits = 10
 )
 
 // restartPartitioned prepares another attempt after an error, and reports whether that can help.
@@ -129,18 +127,36 @@ func (p *operatorPlan) keyFields() []int {
 	return nil
 }
 
+// hasKey reports whether the operator treats the rows of each key apart from the others.
+func (p *operatorPlan) hasKey() bool {
+	if join := model.PlanOf[model.Joiner](p.node); join != nil {
+		return len(join.Sides[left].Keys) > 0
+	}
+	return len(p.keyFields()) > 0
+}
+
 // hasOneGroup reports whether the operator is an aggregator without a key, which has a result even
 // without input.
 func (p *operatorPlan) hasOneGroup() bool {
 	return model.PlanOf[model.Aggregator](p.node) != nil && len(p.keyFields()) == 0
 }
 
-// A partitionedCursor computes an operator whose state does not fit in memory. It sorts the inputs
-// on disk by the hash of their key, and runs a new operator for each range of hashes. A range ends when
-// its operator is full, so no estimate of the total size is needed.
-//
-// A range cannot end within a key, and a finite operator cannot spill. So the hashes that may have a large key
-// form ranges of their own, which get machines.
+// sortingCursor computes an operator by sorting its inputs on disk. That takes little memory even if one key has
+// all rows.
+func (r *run) sortingCursor(stage *sqlapi.Stage, inputs []cursor) cursor {
+	plan := r.plan.operators[stage]
+	if top := plan.sortedRanker(); top != nil && top.Limit > 0 {
+		return r.sortedTop(stage, inputs)
+	}
+	if plan.suitsSortedWindow() {
+		return r.sortedWindow(stage, inputs)
+	}
+	return &partitionedCursor{run: r, stage: stage, plan: plan, inputs: inputs}
+}
+
+// A partitionedCursor sorts the inputs of an operator on disk by the hash of their key, and runs a new machine for
+// each range of hashes. A range ends when its machine is full, so no estimate of the total size is needed. It cannot
+// end within a key, so the machine may spill to a stateLog.
 type partitionedCursor struct {
 	run    *run
 	stage  *sqlapi.Stage
@@ -195,7 +211,7 @@ func (c *partitionedCursor) sortInputs() error {
 		sorted.sorter.Limit = int(c.run.sorterBytes())
 		sorted.memory = c.run.manageSorter(&sorted.sorter)
 		c.sorted = append(c.sorted, sorted)
-		err := sorted.load(input, func(rows arrow.RecordBatch) []uint64 { return c.hashKeys(i, rows) })
+		err := sorted.load(input, func(rows arrow.RecordBatch) []uint64 { return c.run.hashKeys(c.plan, i, rows, sorted.count) })
 		if err != nil {
 			return err
 		}
@@ -212,21 +228,22 @@ func (c *partitionedCursor) sortInputs() error {
 }
 
 // hashKeys returns a hash for each row of an input. It encodes keys as the machines do, so the rows
-// that those take for equal share a partition. The machine reports a key that fails.
-func (c *partitionedCursor) hashKeys(input int, rows arrow.RecordBatch) []uint64 {
+// that those take for equal share a partition. The operator reports a key that fails. earlierRows counts
+// the rows of that input before these.
+func (r *run) hashKeys(plan *operatorPlan, input int, rows arrow.RecordBatch, earlierRows int64) []uint64 {
 	var keys stateful.Keys
 	defer keys.Release()
-	join := model.PlanOf[model.Joiner](c.plan.node)
+	join := model.PlanOf[model.Joiner](plan.node)
 	if join != nil {
-		bench := c.run.bench()
-		bench.BeginRows(int(rows.NumRows()), nil, c.run.now)
+		bench := r.bench()
+		bench.BeginRows(int(rows.NumRows()), nil, r.now)
 		defer bench.End()
 		env := bench.Env
 		env.Columns[expr.RecordLeft], env.Columns[expr.RecordRight] = rows.Columns(), rows.Columns()
 		keys.Eval(&env, join.Sides[input].Keys, "ON")
 	} else {
 		var columns []arrow.Array
-		for _, field := range c.plan.keyFields() {
+		for _, field := range plan.keyFields() {
 			columns = append(columns, rows.Column(field))
 		}
 		keys.Reset(columns)
@@ -236,7 +253,7 @@ func (c *partitionedCursor) hashKeys(input int, rows arrow.RecordBatch) []uint64
 	for row := range hashes {
 		key = keys.AppendShortKey(key[:0], row)
 		if join != nil && matchesNothing(join, keys.Columns, row) { // spread these over all partitions
-			key = binary.AppendVarint(key, c.sorted[input].count+int64(row))
+			key = binary.AppendVarint(key, earlierRows+int64(row))
 		}
 		hashes[row] = xxh3.Hash(key)
 	}
@@ -258,23 +275,13 @@ func matchesNothing(join *model.Joiner, keys []arrow.Array, row int) bool {
 func (c *partitionedCursor) nextPartition() *operatorCursor {
 	partition := &operatorCursor{
 		run: c.run, stage: c.stage, plan: c.plan, inputs: make([]cursor, len(c.sorted)), unread: c.order,
+		log: c.run.newStateLog(c.plan),
 	}
 	stored := c.sorted[c.order[0]]
-	largeBytes := c.run.partitionBytes() / 2
-	needsMachine := func(hash uint64) bool { return c.plan.newFinite == nil || *stored.bucketOf(hash) > largeBytes }
-	hasMachine := needsMachine(stored.hash)
-	if hasMachine {
-		partition.log = c.run.newStateLog(c.plan)
-	}
 	lastHash := stored.hash
-	// heldBytes lags by a batch, which a finite operator takes whole. inputBytes estimates its state without that lag.
-	var inputBytes int64
 	partition.inputs[c.order[0]] = stored.takeWhile(func(hash uint64) bool {
-		if max(partition.heldBytes(), inputBytes) < c.run.partitionBytes() && needsMachine(hash) == hasMachine {
+		if partition.heldBytes() < c.run.partitionBytes() {
 			lastHash = hash
-		}
-		if !hasMachine {
-			inputBytes += int64(len(stored.head)) + c.plan.spec.EntryBytes
 		}
 		return hash == lastHash
 	})
@@ -295,8 +302,6 @@ type hashedRows struct {
 	order *rankOrder
 	// count and bytes describe all rows.
 	count, bytes int64
-	// buckets has the bytes of the rows by the leading bits of their hash.
-	buckets [1 << bucketBits]int64
 
 	// head is the next row with its prefix, or nil at the end. hash is that of head.
 	head []byte
@@ -343,15 +348,12 @@ func (h *hashedRows) add(rows arrow.RecordBatch, hashes []uint64) error {
 		}
 		h.count++
 		h.bytes += int64(len(key) + len(data))
-		*h.bucketOf(hash) += int64(len(data))
 	}
 	if err := h.run.reserveDisk(h.bytes - before); err != nil {
 		return err
 	}
 	return h.memory.update()
 }
-
-func (h *hashedRows) bucketOf(hash uint64) *int64 { return &h.buckets[hash>>(64-bucketBits)] }
 
 func (h *hashedRows) hasMore() bool { return h.head != nil }
 

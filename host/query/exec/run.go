@@ -285,14 +285,13 @@ func (r *run) newStageCursor(stage *sqlapi.Stage) cursor {
 	}
 	plan := r.plan.operators[stage]
 	spills := slices.Contains(r.partitioned, stage)
-	if top := plan.sortedRanker(); top != nil && top.Limit > 0 && (spills || top.Limit > maxInMemoryRank) {
+	switch top := plan.sortedRanker(); {
+	case top != nil && top.Limit > maxInMemoryRank:
 		return r.sortedTop(stage, inputs)
-	}
-	if spills && plan.suitsSortedWindow() {
-		return r.sortedWindow(stage, inputs)
-	}
-	if spills && !plan.hasOneGroup() {
-		return &partitionedCursor{run: r, stage: stage, plan: plan, inputs: inputs}
+	case spills && plan.newFinite != nil && plan.hasKey():
+		return &bucketedCursor{run: r, stage: stage, plan: plan, inputs: inputs}
+	case spills && !plan.hasOneGroup():
+		return r.sortingCursor(stage, inputs)
 	}
 	operator := &operatorCursor{run: r, stage: stage, plan: plan, inputs: inputs}
 	if spills {

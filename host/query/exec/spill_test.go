@@ -51,6 +51,13 @@ func TestSpilledQueriesMatch(t *testing.T) {
 		"SELECT id, lag(s) OVER (ORDER BY s) FROM large ORDER BY id",
 		"SELECT sum(id * n), max(s) FROM (SELECT *, sum(k) OVER (PARTITION BY k = 0 ORDER BY s) n FROM large)",
 		"SELECT count(*), count(a.s), count(b.s) FROM large a FULL JOIN large b ON a.id // 49000 = b.id AND a.k > 9",
+		// These have many small keys beside a large one.
+		"SELECT sum(id * n), max(s) FROM (SELECT *, sum(k) OVER (PARTITION BY least(id, 30000) ORDER BY s) n FROM large)",
+		"SELECT count(*), sum(id * n), max(s) FROM " +
+			"(SELECT *, row_number() OVER (PARTITION BY least(id // 2, 20000) ORDER BY s) n FROM large) WHERE n < 3",
+		"SELECT count(*), sum(g * n), max(m) FROM (SELECT least(id, 40000) g, count(*) n, max(s) m FROM large GROUP BY g)",
+		"SELECT count(*), sum(a.id * b.k), max(a.s), max(b.s) FROM large a FULL JOIN large b " +
+			"ON least(a.id, 30000) = greatest(b.id, 20000)",
 		// The restart must not repeat the rows that the client has.
 		"SELECT name FROM customers UNION ALL SELECT max(s) FROM (SELECT DISTINCT s FROM large)",
 	} {

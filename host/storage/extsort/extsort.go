@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package extsort sorts rows that need not fit in memory.
+// Package extsort sorts or divides rows that need not fit in memory.
 package extsort
 
 import (

@@ -25,7 +25,8 @@ type runFile struct {
 	// file and writer are nil before the first call of Append.
 	file   *TempFile
 	writer *bufio.Writer
-	size   int64
+	// size counts the bytes of all records so far, also during Append.
+	size int64
 }
 
 // A segment locates the records of one call of runFile.Append.
@@ -56,10 +57,10 @@ func (f *runFile) Append(records iter.Seq2[[]byte, []byte]) (segment, error) {
 		if _, err := f.writer.Write(data); err != nil {
 			return segment{}, err
 		}
-		s.length += int64(len(data))
+		f.size += int64(len(data))
 		s.longest = max(s.longest, len(data))
 	}
-	f.size += s.length
+	s.length = f.size - s.offset
 	return s, f.writer.Flush()
 }
 
@@ -81,6 +82,11 @@ func (f *runFile) Close() {
 type segmentReader struct {
 	rest *bufio.Reader
 	data []byte
+}
+
+// seek continues with another segment of a file, and keeps the buffer.
+func (r *segmentReader) seek(f *runFile, s segment) {
+	r.rest.Reset(io.NewSectionReader(f.file, s.offset, s.length))
 }
 
 // Next returns a key followed by its row, or io.EOF. data is valid until the next call.
