@@ -62,16 +62,16 @@ type buffer struct {
 	buffered, dropped int
 	// backlogged is set from the first response that a pause keeps until the buffer is empty.
 	backlogged bool
-	// gap, until it is reported, says why a response lacks rows.
-	gap string
+	// warning, until it is reported, says why a response may lack rows.
+	warning string
 }
 
 func (b *buffer) report(batch *sdk.Batch) {
 	batch.Buffered(b.buffered)
 	batch.Dropped(b.dropped)
-	if b.gap != "" {
-		batch.Gap(b.gap, 0)
-		b.gap = ""
+	if b.warning != "" {
+		batch.UnreadHarmless("the query's result", b.warning)
+		b.warning = ""
 	}
 	if b.backlogged = (b.backlogged || b.buffered > 0) && len(b.responses) > 0; b.backlogged {
 		batch.Backlog(len(b.responses), b.bytes)

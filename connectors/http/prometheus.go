@@ -119,13 +119,10 @@ func (p *prometheus) Poll(ctx context.Context, due time.Time) error {
 	case err != nil:
 		return fmt.Errorf("the response of %s cannot be read: %w", p.endpoint.Host, err)
 	}
-	switch {
-	case result.warnings == p.warnings: // a series of equal warnings is reported once
-	case result.missingData != "":
-		p.buffer.gap = fmt.Sprintf("%s has returned a partial result: %.500s", p.endpoint.Host, result.missingData)
-	case result.warnings != "":
-		p.request.Environment.Log.Warn("the query result may be incomplete", "ingestor", p.request.Name,
-			"warnings", fmt.Sprintf("%.500s", result.warnings))
+	// Only its text tells a warning about missing data from one about the query, so neither is a gap.
+	if result.warnings != p.warnings && result.warnings != "" {
+		p.buffer.warning = fmt.Sprintf("it may lack samples from %s on, because %s has warned: %.500s",
+			due.UTC().Format(time.RFC3339), p.endpoint.Host, result.warnings)
 	}
 	if p.warnings = result.warnings; len(result.samples) > 0 {
 		p.keep(httpbody.Message{Body: result.samples})

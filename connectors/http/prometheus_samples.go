@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"iter"
 	"math"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -32,8 +31,6 @@ type queryResult struct {
 	// samples has a header and a JSON object for each. A native histogram has the header alone.
 	samples           []byte
 	failure, warnings string
-	// missingData has the warnings of the server's storage, such as a remote store that is down.
-	missingData string
 }
 
 // flatten converts a response to one object per sample. Errors do not quote the response.
@@ -83,11 +80,7 @@ func flatten(body []byte) (r queryResult, err error) {
 	if f.err != nil {
 		return r, f.err
 	}
-	r = queryResult{samples: f.out, warnings: strings.Join(warnings, "; ")}
-	// The warnings of the query engine are about the query, and begin with "PromQL warning" or "PromQL info".
-	ofStorage := slices.DeleteFunc(warnings, func(w string) bool { return strings.HasPrefix(w, "PromQL ") })
-	r.missingData = strings.Join(ofStorage, "; ")
-	return r, nil
+	return queryResult{samples: f.out, warnings: strings.Join(warnings, "; ")}, nil
 }
 
 // flattener collects samples. After its first error, all its iterations end.

@@ -84,7 +84,7 @@ func FuzzFlatten(f *testing.F) {
 	})
 }
 
-func TestPartialResultIsAGap(t *testing.T) {
+func TestWarningsOfTheServerAreReported(t *testing.T) {
 	warnings := make(chan string, 1)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		fmt.Fprintf(w, `{"warnings":[%s],%s`, <-warnings, success("vector", "[]")[1:])
@@ -101,17 +101,18 @@ func TestPartialResultIsAGap(t *testing.T) {
 	const down = `"remote_read: connection refused"`
 	for n, step := range []struct {
 		warnings string
-		gap      bool
-	}{{"", false}, {`"PromQL info: not a counter"`, false}, {down, true}, {down, false}, {"", false}, {down, true}} {
+		reported bool
+	}{{"", false}, {down, true}, {down, false}, {"", false}, {down, true}} {
 		warnings <- step.warnings
 		require.NoError(t, p.Poll(t.Context(), time.Unix(1, 0)))
 		var got, want sdk.Batch
 		require.NoError(t, p.Report(&got))
-		if step.gap {
-			want.Gap(p.endpoint.Host+" has returned a partial result: remote_read: connection refused", 0)
+		if step.reported {
+			want.UnreadHarmless("the query's result", "it may lack samples from 1970-01-01T00:00:01Z on, because "+
+				p.endpoint.Host+" has warned: remote_read: connection refused")
 		}
 		if !reflect.DeepEqual(&got, &want) {
-			t.Errorf("poll %d: want gap %t", n, step.gap)
+			t.Errorf("poll %d: want a report: %t", n, step.reported)
 		}
 	}
 }
