@@ -86,6 +86,14 @@ func FromContext(ctx context.Context) *Account {
 	return a
 }
 
+type beforeWaitKey struct{}
+
+// WithBeforeWait returns a context in which Reserve calls f before it waits, and fails if f does. Work that no client
+// waits for yet can block in f, so that it does not take a place in the queue.
+func WithBeforeWait(ctx context.Context, f func(context.Context) error) context.Context {
+	return context.WithValue(ctx, beforeWaitKey{}, f)
+}
+
 // Open returns an empty account below a. Closing a closes it too.
 func (a *Account) Open() *Account {
 	if a == nil {
@@ -129,6 +137,14 @@ func (a *Account) statement() *Account {
 func (a *Account) Reserve(ctx context.Context, bytes int64) error {
 	if a == nil || bytes <= 0 {
 		return nil
+	}
+	if beforeWait, ok := ctx.Value(beforeWaitKey{}).(func(context.Context) error); ok {
+		if a.TryReserve(bytes) {
+			return nil
+		}
+		if err := beforeWait(ctx); err != nil {
+			return err
+		}
 	}
 	return a.node.reserve(ctx, a, bytes)
 }

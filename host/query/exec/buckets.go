@@ -24,8 +24,8 @@ const (
 // A bucketedCursor computes a finite operator whose state does not fit in memory. It has three phases:
 //
 //  1. It divides the rows of each input among buckets on disk, by the hash of their key.
-//  2. It runs a new finite operator for each few buckets. A join stores the side that is smaller in those.
-//  3. It passes the buckets that are too large for that to sortingCursor. Such a bucket has a very frequent key,
+//  2. It runs a new finite operator for each range of small buckets. A join stores the side that is smaller in those.
+//  3. It passes the buckets that are too large for that to computeBySorting. Such a bucket has a very frequent key,
 //     unless the input is about a thousand times the size of a partition.
 type bucketedCursor struct {
 	run    *run
@@ -66,6 +66,7 @@ func (c *bucketedCursor) next() (arrow.RecordBatch, error) {
 	for _, input := range c.divided {
 		input.memory.reset()
 		c.run.releaseDisk(input.bytes)
+		input.bytes = 0
 	}
 	return nil, nil
 }
@@ -120,7 +121,7 @@ func (c *bucketedCursor) nextOperator() cursor {
 	}
 	inputs := c.read(c.large...)
 	c.large = nil
-	return c.run.sortingCursor(c.stage, inputs)
+	return c.run.computeBySorting(c.stage, inputs)
 }
 
 // combineBuckets returns one or more buckets from c.nextBucket on, and the state that each input would take for them.
@@ -130,7 +131,7 @@ func (c *bucketedCursor) combineBuckets() (buckets extsort.BucketRange, stateByt
 	for ; buckets.To < extsort.BucketCount; buckets.To++ {
 		extended := slices.Clone(stateBytes)
 		for i, input := range c.divided {
-			extended[i] += input.stateBytes[buckets.To]
+			extended[i] += input.bucketStateBytes[buckets.To]
 		}
 		if buckets.To > buckets.From && slices.Min(extended) > c.run.partitionBytes()/combinedBucketsDivisor {
 			break
@@ -164,10 +165,10 @@ type bucketedRows struct {
 	memory  *sorterMemory
 	// count and bytes describe all rows.
 	count, bytes int64
-	// stateBytes estimates the memory of an operator that stores the rows of each bucket. Each row counts with
-	// its size and rowOverhead.
-	stateBytes  [extsort.BucketCount]int64
-	rowOverhead int64
+	// bucketStateBytes estimates the memory of an operator that stores the rows of each bucket. Each row counts
+	// with its size and rowOverhead.
+	bucketStateBytes [extsort.BucketCount]int64
+	rowOverhead      int64
 }
 
 func (b *bucketedRows) add(rows arrow.RecordBatch, hashes []uint64) error {
@@ -182,7 +183,7 @@ func (b *bucketedRows) add(rows arrow.RecordBatch, hashes []uint64) error {
 			return spillError(err)
 		}
 		added += int64(len(data))
-		b.stateBytes[bucket] += int64(len(data)) + b.rowOverhead
+		b.bucketStateBytes[bucket] += int64(len(data)) + b.rowOverhead
 	}
 	b.count += int64(len(hashes))
 	b.bytes += added

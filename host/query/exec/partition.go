@@ -141,9 +141,9 @@ func (p *operatorPlan) hasOneGroup() bool {
 	return model.PlanOf[model.Aggregator](p.node) != nil && len(p.keyFields()) == 0
 }
 
-// sortingCursor computes an operator by sorting its inputs on disk. That takes little memory even if one key has
-// all rows.
-func (r *run) sortingCursor(stage *sqlapi.Stage, inputs []cursor) cursor {
+// computeBySorting returns a cursor that sorts the inputs of an operator on disk. That takes little memory even if
+// one key has all rows.
+func (r *run) computeBySorting(stage *sqlapi.Stage, inputs []cursor) cursor {
 	plan := r.plan.operators[stage]
 	if top := plan.sortedRanker(); top != nil && top.Limit > 0 {
 		return r.sortedTop(stage, inputs)
@@ -211,8 +211,8 @@ func (c *partitionedCursor) sortInputs() error {
 		sorted.sorter.Limit = int(c.run.sorterBytes())
 		sorted.memory = c.run.manageSorter(&sorted.sorter)
 		c.sorted = append(c.sorted, sorted)
-		err := sorted.load(input, func(rows arrow.RecordBatch) []uint64 { return c.run.hashKeys(c.plan, i, rows, sorted.count) })
-		if err != nil {
+		hashKeys := func(rows arrow.RecordBatch) []uint64 { return c.run.hashKeys(c.plan, i, rows, sorted.count) }
+		if err := sorted.load(input, hashKeys); err != nil {
 			return err
 		}
 	}

@@ -286,12 +286,12 @@ func (r *run) newStageCursor(stage *sqlapi.Stage) cursor {
 	plan := r.plan.operators[stage]
 	spills := slices.Contains(r.partitioned, stage)
 	switch top := plan.sortedRanker(); {
-	case top != nil && top.Limit > maxInMemoryRank:
+	case top != nil && top.Limit > maxInMemoryRank: // it would keep most of its input
 		return r.sortedTop(stage, inputs)
 	case spills && plan.newFinite != nil && plan.hasKey():
 		return &bucketedCursor{run: r, stage: stage, plan: plan, inputs: inputs}
 	case spills && !plan.hasOneGroup():
-		return r.sortingCursor(stage, inputs)
+		return r.computeBySorting(stage, inputs)
 	}
 	operator := &operatorCursor{run: r, stage: stage, plan: plan, inputs: inputs}
 	if spills {

@@ -4,8 +4,10 @@ package store
 
 import (
 	"context"
+	"errors"
 	"runtime"
 	"sync"
+	"sync/atomic"
 
 	"github.com/nervix-go/nervix/host/flow/memaccount"
 	"github.com/nervix-go/nervix/host/query"
@@ -20,39 +22,54 @@ const (
 	prefetchBytes = (prefetchedPages + 1) * maxPrefetchedPageBytes
 )
 
+// prefetchers counts those of the process. More than one for each core would gain nothing, and those of idle cursors
+// would only hold memory.
+var prefetchers atomic.Int64
+
+// errPrefetchEnded follows the last page of a prefetcher.
+var errPrefetchEnded = errors.New("the prefetcher has ended")
+
 // A prefetcher reads the pages of a large scan on its own goroutine, while the query works on the earlier ones.
 // Decoding takes about half the time of a grouping or join, so the two keep two cores busy.
 //
 // Pages and errors arrive in the order in which the scan would have read them. The prefetcher ends after the last
 // page or an error. It ends early after a wide row, or once the node has refused its session memory. The scan then
 // takes the waiting pages, calls stop, and reads the rest itself.
+//
+// If a page needs memory that is not free, the prefetcher pauses until the scan asks for that page. So an idle cursor
+// never waits in the node's queue, where it would time out and delay others.
 type prefetcher struct {
 	account *memaccount.Account
 	results chan prefetchResult
 	cancel  context.CancelFunc
 	running sync.WaitGroup
+	// hasPaused belongs to the goroutine.
+	hasPaused bool
 }
 
+// A prefetchResult is a page, an error or a pause. The scan ends a pause by closing resume.
 type prefetchResult struct {
-	page page
-	err  error
+	page   page
+	err    error
+	resume chan struct{}
 }
 
 // startPrefetcher calls read on a new goroutine. It returns nil if there is no spare core or memory. Otherwise the
 // caller must call stop.
 func startPrefetcher(scan *memaccount.Account, read func(context.Context) (page, error)) *prefetcher {
-	if runtime.GOMAXPROCS(0) == 1 || scan.Constrained() {
+	cores := int64(runtime.GOMAXPROCS(0))
+	if cores == 1 || scan.Constrained() {
 		return nil
 	}
-	account := scan.Open()
-	if !account.TryReserveSpare(prefetchBytes) {
-		account.Close()
-		return nil
-	}
-
+	f := &prefetcher{account: scan.Open(), results: make(chan prefetchResult, prefetchedPages)}
 	// A cursor outlives the statement that fetches from it, so the context of that statement does not apply.
-	ctx, cancel := context.WithCancel(memaccount.NewContext(context.Background(), account))
-	f := &prefetcher{account: account, results: make(chan prefetchResult, prefetchedPages), cancel: cancel}
+	ctx := memaccount.WithBeforeWait(memaccount.NewContext(context.Background(), f.account), f.pause)
+	ctx, f.cancel = context.WithCancel(ctx)
+	count := prefetchers.Add(1)
+	if count > cores || !f.account.TryReserveSpare(prefetchBytes) {
+		f.stop()
+		return nil
+	}
 	f.running.Go(func() {
 		defer close(f.results)
 		if err := f.run(ctx, read); err != nil {
@@ -69,13 +86,26 @@ func (f *prefetcher) run(ctx context.Context, read func(context.Context) (page, 
 		if err != nil {
 			return err
 		}
-		ends := p.last || p.bytes() > maxPrefetchedPageBytes || f.account.Constrained()
+		ends := p.last || p.bytes() > maxPrefetchedPageBytes || f.hasPaused || f.account.Constrained()
 		f.send(ctx, prefetchResult{page: p})
 		if ends {
 			break
 		}
 	}
 	return nil
+}
+
+// pause returns once the scan waits for the page that is being read.
+func (f *prefetcher) pause(ctx context.Context) error {
+	f.hasPaused = true
+	resume := make(chan struct{})
+	f.send(ctx, prefetchResult{resume: resume})
+	select {
+	case <-resume:
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
 }
 
 func (f *prefetcher) send(ctx context.Context, result prefetchResult) {
@@ -85,19 +115,28 @@ func (f *prefetcher) send(ctx context.Context, result prefetchResult) {
 	}
 }
 
-// next waits for a page. ok is false after an error, and once the prefetcher has ended.
-func (f *prefetcher) next(ctx context.Context) (p page, ok bool, err error) {
-	select {
-	case result, open := <-f.results:
-		return result.page, open && result.err == nil, result.err
-	case <-ctx.Done():
-		return page{}, false, context.Cause(ctx)
+// next waits for a page. It fails with the error of the scan, the cause of ctx, or errPrefetchEnded.
+func (f *prefetcher) next(ctx context.Context) (page, error) {
+	for {
+		select {
+		case result, open := <-f.results:
+			if !open {
+				return page{}, errPrefetchEnded
+			}
+			if result.resume == nil {
+				return result.page, result.err
+			}
+			close(result.resume)
+		case <-ctx.Done():
+			return page{}, context.Cause(ctx)
+		}
 	}
 }
 
-// stop interrupts the goroutine, waits for it, and discards the waiting pages.
+// stop interrupts the goroutine, waits for it, and discards the waiting pages. It must be called once.
 func (f *prefetcher) stop() {
 	f.cancel()
 	f.running.Wait()
 	f.account.Close()
+	prefetchers.Add(-1)
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/apache/arrow-go/v18/arrow/array"
 
@@ -104,6 +105,55 @@ func TestPrefetchedScan(t *testing.T) {
 			require.Equal(t, session.Held(), 0)
 		})
 	}
+}
+
+func TestIdleScansHoldFewPrefetchers(t *testing.T) {
+	allowPrefetching(t)
+	session := newSession(1 << 40)
+	ctx := memaccount.NewContext(t.Context(), session)
+	for range 2 { // closed scans make room for others
+		var scans []*scanRows
+		for range runtime.GOMAXPROCS(0) + 3 {
+			rows := &scanRows{sources: []source{new(numberedSource)}}
+			scans = append(scans, rows)
+			_, err := rows.Next(ctx)
+			require.NoError(t, err)
+		}
+		require.Equal(t, session.Held(), int64(runtime.GOMAXPROCS(0))*prefetchBytes)
+		for _, rows := range scans {
+			rows.Close()
+		}
+	}
+}
+
+func TestIdleScanDoesNotWaitForMemory(t *testing.T) {
+	allowPrefetching(t)
+	synctest.Test(t, func(t *testing.T) {
+		const heapBytes = 1 << 30
+		node := memaccount.NewNode(memaccount.Config{HeapBytes: heapBytes, MaxWait: time.Second})
+		session, other := node.OpenSession(memaccount.Client{}), node.OpenSession(memaccount.Client{})
+		needsMemory := func(ctx context.Context) (page, error) {
+			other.Charge(heapBytes)
+			return pageOf(2), memaccount.FromContext(ctx).Reserve(ctx, heapBytes/8)
+		}
+		owner := &numberedSource{replaced: map[int64]func(context.Context) (page, error){2: needsMemory}}
+		rows := &scanRows{sources: []source{owner}}
+		defer rows.Close()
+		ctx := memaccount.NewContext(t.Context(), session)
+		_, err := rows.Next(ctx)
+		require.NoError(t, err)
+
+		// The node is full for longer than a statement may wait.
+		time.Sleep(time.Minute)
+		other.Close()
+		for want := int64(2); want <= 3; want++ {
+			got, err := firstValue(ctx, rows)
+			require.NoError(t, err)
+			synctest.Wait()
+			require.Equal(t, got, want)
+			require.Equal(t, owner.read, want) // it no longer reads ahead
+		}
+	})
 }
 
 func TestCancelInterruptsAPrefetchedScan(t *testing.T) {

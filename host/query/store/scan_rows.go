@@ -5,6 +5,7 @@ package store
 import (
 	"cmp"
 	"context"
+	"errors"
 	"io"
 	"slices"
 
@@ -65,9 +66,10 @@ func (r *scanRows) nextPage(ctx context.Context) (page, error) {
 	if r.prefetcher == nil {
 		return r.readPage(ctx)
 	}
-	p, ok, err := r.prefetcher.next(ctx)
-	if !ok && err == nil {
+	p, err := r.prefetcher.next(ctx)
+	if errors.Is(err, errPrefetchEnded) {
 		r.stopPrefetcher()
+		return page{}, nil
 	}
 	return p, err
 }

@@ -24,7 +24,8 @@ const (
 //
 // The rows of one bucket keep the order of their arrival. A Buckets is not safe for concurrent use.
 type Buckets struct {
-	// Limit is the memory, in bytes, at which the rows move to a file in the temporary directory.
+	// Limit is the memory, in bytes, at which the rows move to a file in the temporary directory. It and any one
+	// row must together be below 4 GiB.
 	Limit int
 
 	// Row i in memory is data[rows[i].start:rows[i+1].start].
@@ -145,7 +146,7 @@ func (b *Buckets) row(index int) []byte {
 type BucketRange struct{ From, To int }
 
 // Read returns a function that returns the next row in some ranges, and io.EOF from the end on. Each row is valid
-// until the next call. Read must follow Spill.
+// until the next call. It omits the rows in memory, so call Spill first.
 func (b *Buckets) Read(ranges []BucketRange) func() ([]byte, error) {
 	reader := b.file.Open(segment{length: b.file.size})
 	reader.seek(&b.file, segment{})
