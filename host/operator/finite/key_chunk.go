@@ -274,10 +274,14 @@ func (c *keyColumn) encodeNested(first, n int) {
 }
 
 func (c *keyColumn) convertTexts(dst []uint64, stride int) {
-	texts, from, width := c.texts, int(c.offsets[0]), c.width
+	first := 0
+	if c.width == minTextWidth {
+		first = convertShortTexts(dst, stride, c.offsets, c.texts)
+	}
+	texts, from, width := c.texts, int(c.offsets[first]), c.width
 	var padded [8 * maxTextWidth]byte
-	for row, end := range c.offsets[1:] {
-		words, text, size := dst[row*stride:][:width], texts[from:], int(end)-from
+	for i, end := range c.offsets[first+1:] {
+		words, text, size := dst[(first+i)*stride:][:width], texts[from:], int(end)-from
 		from = int(end)
 		if size >= 8*width {
 			fill(words, longMark|uint64(size))
@@ -292,11 +296,29 @@ func (c *keyColumn) convertTexts(dst []uint64, stride int) {
 			text = padded[:]
 		}
 		value, masks := (*[len(padded)]byte)(text), &textMasks[size]
-		for i := range words {
-			words[i] = binary.LittleEndian.Uint64(value[8*i:]) & masks[i]
+		for word := range words {
+			words[word] = binary.LittleEndian.Uint64(value[8*word:]) & masks[word]
 		}
 		words[width-1] |= uint64(size) << 56
 	}
+}
+
+// convertShortTexts is convertTexts for two words, without its loop over them. It returns the number of rows before
+// the first text that is long, or too near the end of texts.
+func convertShortTexts(dst []uint64, stride int, offsets []int32, texts []byte) (rows int) {
+	const wordBytes = 8 * minTextWidth
+	from := int(offsets[0])
+	for row, end := range offsets[1:] {
+		size := uint(int(end) - from)
+		if size >= wordBytes || from+wordBytes > len(texts) {
+			return row
+		}
+		text, masks, words := texts[from:from+wordBytes], &textMasks[size], dst[row*stride:row*stride+minTextWidth]
+		words[0] = binary.LittleEndian.Uint64(text) & masks[0]
+		words[1] = binary.LittleEndian.Uint64(text[8:])&masks[1] | uint64(size)<<56
+		from = int(end)
+	}
+	return len(offsets) - 1
 }
 
 // textMasks selects the bytes of a text of each length from its words.
