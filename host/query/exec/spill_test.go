@@ -58,6 +58,7 @@ func TestSpilledQueriesMatch(t *testing.T) {
 		"SELECT count(*), sum(g * n), max(m) FROM (SELECT least(id, 40000) g, count(*) n, max(s) m FROM large GROUP BY g)",
 		"SELECT count(*), sum(a.id * b.k), max(a.s), max(b.s) FROM large a FULL JOIN large b " +
 			"ON least(a.id, 30000) = greatest(b.id, 20000)",
+		"SELECT count(*), sum(id * n), max(s) FROM (SELECT *, sum(k) OVER (PARTITION BY id % 3 ORDER BY s) n FROM large)",
 		// The restart must not repeat the rows that the client has.
 		"SELECT name FROM customers UNION ALL SELECT max(s) FROM (SELECT DISTINCT s FROM large)",
 	} {

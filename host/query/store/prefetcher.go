@@ -18,8 +18,6 @@ const (
 	prefetchedPages = 2
 	// maxPrefetchedPageBytes exceeds the size of any page without a wide row.
 	maxPrefetchedPageBytes = pageBytes + 2*wideRowBytes
-	// prefetchBytes covers the waiting pages, and the one that the reader has. The scan accounts for the newest.
-	prefetchBytes = (prefetchedPages + 1) * maxPrefetchedPageBytes
 )
 
 // prefetchers counts those of the process. More than one for each core would gain nothing, and those of idle cursors
@@ -33,40 +31,43 @@ var errPrefetchEnded = errors.New("the prefetcher has ended")
 // Decoding takes about half the time of a grouping or join, so the two keep two cores busy.
 //
 // Pages and errors arrive in the order in which the scan would have read them. The prefetcher ends after the last
-// page or an error. It ends early after a wide row, or once the node has refused its session memory. The scan then
+// page or an error. It ends early after a wide row, or once the node has no memory to spare. The scan then
 // takes the waiting pages, calls stop, and reads the rest itself.
 //
 // If a page needs memory that is not free, the prefetcher pauses until the scan asks for that page. So an idle cursor
 // never waits in the node's queue, where it would time out and delay others.
 type prefetcher struct {
-	account *memaccount.Account
+	// account covers the waiting pages, and the one that the scan has taken last, whose size is takenBytes.
+	account    *memaccount.Account
+	takenBytes int64
+
 	results chan prefetchResult
 	cancel  context.CancelFunc
 	running sync.WaitGroup
-	// hasPaused belongs to the goroutine.
-	hasPaused bool
 }
 
 // A prefetchResult is a page, an error or a pause. The scan ends a pause by closing resume.
 type prefetchResult struct {
-	page   page
+	page page
+	// bytes is reserved for the page.
+	bytes  int64
 	err    error
 	resume chan struct{}
 }
 
-// startPrefetcher calls read on a new goroutine. It returns nil if there is no spare core or memory. Otherwise the
-// caller must call stop.
-func startPrefetcher(scan *memaccount.Account, read func(context.Context) (page, error)) *prefetcher {
+// startPrefetcher calls read on a new goroutine. taken is the page that the scan has. It returns nil if there is no
+// spare core or memory. Otherwise the caller must call stop.
+func startPrefetcher(scan *memaccount.Account, taken page, read func(context.Context) (page, error)) *prefetcher {
 	cores := int64(runtime.GOMAXPROCS(0))
-	if cores == 1 || scan.Constrained() {
+	if cores == 1 {
 		return nil
 	}
-	f := &prefetcher{account: scan.Open(), results: make(chan prefetchResult, prefetchedPages)}
+	f := &prefetcher{account: scan.Open(), takenBytes: taken.bytes(), results: make(chan prefetchResult, prefetchedPages)}
 	// A cursor outlives the statement that fetches from it, so the context of that statement does not apply.
 	ctx := memaccount.WithBeforeWait(memaccount.NewContext(context.Background(), f.account), f.pause)
 	ctx, f.cancel = context.WithCancel(ctx)
 	count := prefetchers.Add(1)
-	if count > cores || !f.account.TryReserveSpare(prefetchBytes) {
+	if count > cores || !f.reserve(f.takenBytes) {
 		f.stop()
 		return nil
 	}
@@ -86,18 +87,23 @@ func (f *prefetcher) run(ctx context.Context, read func(context.Context) (page, 
 		if err != nil {
 			return err
 		}
-		ends := p.last || p.bytes() > maxPrefetchedPageBytes || f.hasPaused || f.account.Constrained()
-		f.send(ctx, prefetchResult{page: p})
-		if ends {
+		bytes := p.bytes()
+		if p.last || !f.reserve(bytes) {
+			f.send(ctx, prefetchResult{page: p}) // the scan accounts for the page that it has read last
 			break
 		}
+		f.send(ctx, prefetchResult{page: p, bytes: bytes})
 	}
 	return nil
 }
 
+// reserve accounts for a page while the next is read, or reports that it should not be kept that long.
+func (f *prefetcher) reserve(bytes int64) bool {
+	return bytes <= maxPrefetchedPageBytes && !f.account.Constrained() && f.account.TryReserveSpare(bytes)
+}
+
 // pause returns once the scan waits for the page that is being read.
 func (f *prefetcher) pause(ctx context.Context) error {
-	f.hasPaused = true
 	resume := make(chan struct{})
 	f.send(ctx, prefetchResult{resume: resume})
 	select {
@@ -124,6 +130,8 @@ func (f *prefetcher) next(ctx context.Context) (page, error) {
 				return page{}, errPrefetchEnded
 			}
 			if result.resume == nil {
+				f.account.Release(f.takenBytes)
+				f.takenBytes = result.bytes
 				return result.page, result.err
 			}
 			close(result.resume)

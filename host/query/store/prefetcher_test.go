@@ -37,6 +37,8 @@ func (s *numberedSource) next(ctx context.Context) (page, error) {
 	return p, nil
 }
 
+var numberedPageBytes = pageOf(make([]int64, prefetchAfterRows)...).bytes()
+
 func (s *numberedSource) close() { s.closed = true }
 
 // allowPrefetching lets scans use a prefetcher on a machine with one core.
@@ -65,13 +67,15 @@ func TestPrefetchedScan(t *testing.T) {
 		second    func(context.Context) (page, error)
 		// readAhead counts the pages that are read while the client holds the first.
 		readAhead int64
+		// heldPages counts those that the prefetcher accounts for meanwhile.
+		heldPages int64
 		failure   fault.Code
 	}{
-		{name: "with spare memory", heapBytes: 1 << 30, readAhead: ahead},
-		{name: "on a small node", heapBytes: 8 << 20},
-		{name: "with a wide row", heapBytes: 1 << 30, second: wide, readAhead: 1},
-		{name: "with an error", heapBytes: 1 << 30, second: failing, readAhead: 1, failure: fault.SQLSnapshotOld},
-		{name: "with a panic", heapBytes: 1 << 30, second: panicking, readAhead: 1, failure: fault.QueryInternal},
+		{name: "with spare memory", heapBytes: 1 << 30, readAhead: ahead, heldPages: 1 + ahead},
+		{name: "on a small node", heapBytes: 1 << 19},
+		{name: "with a wide row", heapBytes: 1 << 30, second: wide, readAhead: 1, heldPages: 1},
+		{name: "with an error", heapBytes: 1 << 30, second: failing, readAhead: 1, heldPages: 1, failure: fault.SQLSnapshotOld},
+		{name: "with a panic", heapBytes: 1 << 30, second: panicking, readAhead: 1, heldPages: 1, failure: fault.QueryInternal},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			session := newSession(c.heapBytes)
@@ -87,12 +91,13 @@ func TestPrefetchedScan(t *testing.T) {
 				require.NoError(t, err)
 				synctest.Wait()
 				require.Equal(t, owner.read, 1+c.readAhead)
-				require.Equal(t, session.Held() >= prefetchBytes, c.readAhead > 0)
+				require.Equal(t, session.Held(), c.heldPages*numberedPageBytes)
 
 				for want := int64(2); want <= pages && c.failure == ""; want++ {
 					got, err := firstValue(context.WithoutCancel(ctx), rows)
 					require.NoError(t, err)
 					require.Equal(t, got, want)
+					require.Equal(t, session.Held() <= (1+ahead)*numberedPageBytes, true)
 				}
 				_, err = firstValue(context.WithoutCancel(ctx), rows)
 				if c.failure == "" {
@@ -119,7 +124,8 @@ func TestIdleScansHoldFewPrefetchers(t *testing.T) {
 			_, err := rows.Next(ctx)
 			require.NoError(t, err)
 		}
-		require.Equal(t, session.Held(), int64(runtime.GOMAXPROCS(0))*prefetchBytes)
+		prefetching := slices.IndexFunc(scans, func(rows *scanRows) bool { return rows.prefetcher == nil })
+		require.Equal(t, prefetching, runtime.GOMAXPROCS(0))
 		for _, rows := range scans {
 			rows.Close()
 		}
@@ -176,4 +182,18 @@ func TestCancelInterruptsAPrefetchedScan(t *testing.T) {
 		require.Equal(t, err, context.Canceled)
 		require.Equal(t, owner.closed, true)
 	})
+}
+
+func TestPrefetchedScanReadsAllSources(t *testing.T) {
+	allowPrefetching(t)
+	rows := &scanRows{sources: []source{&numberedSource{last: 3}, &numberedSource{last: 9}}}
+	defer rows.Close()
+	ctx := memaccount.NewContext(t.Context(), newSession(1<<30))
+	for range 3 + 9 {
+		_, err := rows.Next(ctx)
+		require.NoError(t, err)
+		require.Equal(t, rows.prefetcher != nil, true)
+	}
+	_, err := rows.Next(ctx)
+	require.Equal(t, err, io.EOF)
 }

@@ -54,7 +54,7 @@ func (r *scanRows) Next(ctx context.Context) (arrow.RecordBatch, error) {
 		wasSmall := r.returned < prefetchAfterRows
 		r.returned += p.rows.NumRows()
 		if wasSmall && r.returned >= prefetchAfterRows && !p.last {
-			r.prefetcher = startPrefetcher(r.memory.open(ctx), r.readPage)
+			r.prefetcher = startPrefetcher(r.memory.open(ctx), p, r.readPage)
 		}
 		return p.rows, nil
 	}

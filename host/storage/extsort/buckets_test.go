@@ -36,6 +36,7 @@ func TestBucketsKeepTheOrderOfArrival(t *testing.T) {
 		}
 		require.NoError(t, buckets.Spill())
 		require.Equal(t, buckets.Size(), 0)
+		require.Equal(t, buckets.MergeBytes() >= len(buckets.runs)*bucketedRunBytes+buckets.bufferBytes()+4*limit, count > 1)
 
 		next := buckets.Read(ranges)
 		for row, err := next(); !errors.Is(err, io.EOF); row, err = next() {
