@@ -19,6 +19,7 @@ import (
 	"bytes"
 	"fmt"
 	"slices"
+	"weak"
 
 	"github.com/apache/arrow-go/v18/arrow"
 
@@ -84,6 +85,15 @@ type machine struct {
 	refused           []runtime.Failure
 	changes           []change
 	subkeys           []byte // of changes
+	// released has the buffers of the last input if they were too large to keep. The next input reuses them unless
+	// they were collected meanwhile, so a series of large batches does not grow them again for each.
+	released weak.Pointer[changeBuffers]
+}
+
+// changeBuffers has the empty buffers for machine.changes and machine.subkeys.
+type changeBuffers struct {
+	changes []change
+	subkeys []byte
 }
 
 // change is an input row.
@@ -128,6 +138,9 @@ func (m *machine) Finish(s *stateful.Step) { m.out.Flush(s) }
 
 // begin selects the input. The caller must call end.
 func (m *machine) begin(in *stateful.Input) {
+	if buffers := m.released.Value(); buffers != nil && m.subkeys == nil {
+		m.changes, m.subkeys = buffers.changes, buffers.subkeys
+	}
 	m.columns, m.weights = in.Split(m.plan.Rows)
 	m.partition.Reset(stateful.SelectColumns(m.columns, m.plan.Partition))
 	m.fields.Reset(m.columns)
@@ -148,8 +161,9 @@ func (m *machine) end(s *stateful.Step) {
 	m.operands.reset(nil)
 	m.columns, m.weights, m.closeTimes, m.refused = nil, nil, nil, nil
 	m.changes, m.subkeys = m.changes[:0], m.subkeys[:0]
-	if keyed.ReleaseScratch(&m.subkeys) {
-		m.changes = nil
+	if cap(m.subkeys) > keyed.MaxScratchBytes {
+		m.released = weak.Make(&changeBuffers{m.changes, m.subkeys})
+		m.changes, m.subkeys = nil, nil
 	}
 }
 
