@@ -165,3 +165,6 @@ func reingestorKind() kind {
 	}
 	return k
 }
+
+// hasGuestTimeouts reports whether the operators of a kind run guests whose timeouts can be lost.
+func hasGuestTimeouts(kind ident.Kind) bool { return kind == ident.KindWASM }

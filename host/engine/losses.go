@@ -77,7 +77,7 @@ func (r *lossRecorder) Record(ref ident.Ref, u loss.Update, durable func()) (wai
 			objects = []loss.Object{object}
 		}
 	}
-	if ref.Kind == ident.KindWASM && u.Kind == loss.MissedChange { // likewise for lost timeouts
+	if u.Kind == loss.MissedChange && hasGuestTimeouts(ref.Kind) { // likewise for lost timeouts
 		objects = slices.Concat(objects, r.emittersOutsideSQL(ref))
 	}
 	if u.Op == loss.SetConflict { // conflicts end with their table
