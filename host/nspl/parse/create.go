@@ -55,7 +55,8 @@ func parseCreate(p *parser, start int) ast.Statement {
 	kinds := creations
 	if orReplace {
 		kinds = replaceable
-		p.advice = "only views and functions in SQL have OR REPLACE: use ALTER or nervix apply, or DROP and CREATE in one transaction"
+		p.advice = "only views and functions in SQL have OR REPLACE: " +
+			"use ALTER or nervix apply, or DROP and CREATE in one transaction"
 	}
 	c := choose(p, kinds)
 	p.advice = ""
