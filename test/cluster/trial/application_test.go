@@ -14,10 +14,11 @@ import (
 )
 
 const (
-	// clerkCount is the number of concurrent sessions of the application.
-	clerkCount = 20
+	// clerkCount is the number of concurrent sessions of the application. They reach 100 commits a second
+	// only if a transaction takes less than 800 ms.
+	clerkCount = 80
 	// rowsPerClerk is the number of accounts of each clerk, and that of its orders.
-	rowsPerClerk = 100
+	rowsPerClerk = 25
 	// paymentPeriod is the resolution of the times of payments. Between two expiries, the cluster and the
 	// reference have the same payments for long enough to compare them.
 	paymentPeriod = 10 * time.Second
@@ -31,7 +32,7 @@ const (
 //   - "status" updates an order.
 //
 // No two clerks write the same row, so a healthy cluster has no reason to fail a transaction. Clerk 3 has
-// the accounts 300 to 399, and at first the orders 23, 43, .. 2003. Its step 1 replaces 23 with 2023.
+// the accounts 75 to 99, and at first the orders 83, 163, .. 2003. Its step 1 replaces 83 with 2083.
 type transaction struct {
 	Kind                                string
 	Clerk, Step                         int

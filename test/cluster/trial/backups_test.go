@@ -140,4 +140,9 @@ func (tr *trial) restoreCluster() {
 		})
 	}
 	repeating.Wait()
+
+	// The emitters are marked, since their targets may have rows that the backup lacks. No key has disappeared
+	// from the views of shop, so their targets need no repair.
+	tr.repairMirrors()
+	tr.exec(tr.engineerURL("shop"), "ACKNOWLEDGE EMITTER to_warehouse", "ACKNOWLEDGE EMITTER to_broker")
 }

@@ -77,8 +77,10 @@ func (tr *trial) migrateApplication() {
 func (tr *trial) migrateSource() {
 	table := fmt.Sprint("suppliers_", tr.round)
 	tr.mirrored = append(tr.mirrored, table)
+	addStock := fmt.Sprintf(" ADD COLUMN stock_%d int DEFAULT 7", tr.round)
+	tr.reference.Run("ALTER TABLE erp_products" + addStock)
 	tr.exec(tr.source.URL,
-		fmt.Sprintf("ALTER TABLE products ADD COLUMN stock_%d int DEFAULT 7", tr.round),
+		"ALTER TABLE products"+addStock,
 		"CREATE TABLE "+table+" (id int PRIMARY KEY, name text, credit int)",
 		"INSERT INTO "+table+" SELECT n, 'supplier ' || n, n FROM generate_series(1, 50) n")
 	tr.load.awaitProgress()

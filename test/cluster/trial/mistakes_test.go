@@ -110,4 +110,5 @@ func (tr *trial) dropSupply() {
 	tr.exec(tr.adminURL("postgres"), "UNDROP DATABASE supply")
 	tr.exec(tr.adminURL("supply"), "START KEEP STATE")
 	tr.grantRoles("supply")
+	tr.repairMirrors()
 }

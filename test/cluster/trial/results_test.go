@@ -25,7 +25,7 @@ const convergenceTimeout = 3 * time.Minute
 const unhealthy = `
 	SELECT name, status, detail FROM nervix.relations WHERE incomplete OR status IN ('blocked', 'failed', 'lagging');
 	SELECT name, status, detail FROM nervix.sources WHERE status NOT IN ('running', 'idle');
-	SELECT name, status, detail FROM nervix.sinks WHERE status <> 'running' OR pending > 0`
+	SELECT name, status, detail FROM nervix.sinks WHERE incomplete OR status <> 'running' OR pending > 0`
 
 // checkResults pauses the load, and waits until every table, view and copy equals PostgreSQL's answer.
 func (tr *trial) checkResults() {

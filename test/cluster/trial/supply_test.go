@@ -29,6 +29,13 @@ func (tr *trial) mirrorMongoDB() {
 		FROM crm_reviews r JOIN erp_products p ON p.id = r.product GROUP BY category`)
 }
 
+// repairMirrors clears the marks that the copies get when supply returns to an earlier state.
+func (tr *trial) repairMirrors() {
+	for _, mirror := range []string{"erp", "crm"} {
+		tr.t.Log(tr.exec(tr.engineerURL("supply"), "VERIFY MIRROR "+mirror+" REPAIR"))
+	}
+}
+
 func (tr *trial) mongoURL() string {
 	return "mongodb://" + tr.mongo.Addr + "/crm?directConnection=true"
 }
