@@ -75,8 +75,12 @@ func (s *source) startDownloads() {
 			return
 		}
 		st := &stream{part: part, chunks: make(chan *chunk, 1)}
-		scan := &scanner{tracker: s.tracker, object: part.Object, split: s.split, resume: part.At}
 		s.streams = append(s.streams, st)
+		if s.tracker.HasReturned(part) {
+			st.ended = true
+			continue
+		}
+		scan := &scanner{tracker: s.tracker, object: part.Object, split: s.split, resume: part.At}
 		s.tracker.Go(func(ctx context.Context) {
 			defer close(st.chunks)
 			err := scan.run(ctx, st.chunks)

@@ -54,7 +54,7 @@ type Part struct {
 	complete  bool
 	inFlight  bool // from Begin until its last position is acknowledged
 	reported  bool // as not read
-	unnamed   bool // it was reported as one of unreadCounts.unnamed
+	unnamed   bool // it was reported as one of unreadObjects.unnamed
 	errorOnly bool // made by ErrorPart
 	backoff   Backoff
 }

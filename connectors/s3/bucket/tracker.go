@@ -28,7 +28,7 @@ import (
 
 const (
 	// rememberedObjects is how many of the most recently modified objects keep a position after they
-	// have been read.
+	// have been read. It also bounds the departures.
 	rememberedObjects = 10_000
 	// trackedObjects bounds the positions, and so the objects that one listing yields.
 	trackedObjects = 50_000
@@ -81,6 +81,7 @@ type Tracker struct {
 	remembered, tracked int
 
 	parts       map[objectID]*Part // those with a partition
+	departed    map[objectID]departure
 	floor       age
 	floorNumber uint32 // the partition that stores floor; 0 if there is none
 	history     history
@@ -88,7 +89,7 @@ type Tracker struct {
 	lastNumber  uint32
 	queue       []*Part // the rest of the last listing
 	inFlight    []*Part // begun and not completely acknowledged, in order
-	unread      unreadCounts
+	unread      unreadObjects
 	listed      bool // the last listing yielded all that was left
 	announced   bool // the host knows which of the restored objects are complete
 	listing     chan listing
@@ -121,6 +122,7 @@ func Track(ctx context.Context, r sdk.SourceRequest) (*Tracker, sdk.SourceOpened
 		interval: time.Duration(milliseconds) * time.Millisecond, log: cmp.Or(r.Environment.Log, slog.Default()),
 		remembered: rememberedObjects, tracked: trackedObjects, replayed: r.History,
 		parts: map[objectID]*Part{}, floor: age{modified: math.MinInt64}, troubled: make(chan struct{}, 1),
+		departed: map[objectID]departure{},
 	}
 	t.ordered = r.Ordered && t.follow
 	t.ctx, t.cancel = context.WithCancel(context.Background())
@@ -139,6 +141,10 @@ func (t *Tracker) restore(p sdk.Partition) bool {
 		e := binary.LittleEndian
 		t.floor, t.floorNumber = age{int64(e.Uint64(floor)), objectID(floor[8:])}, p.Number
 		t.history = history{restored: true, stored: digest{e.Uint64(floor[24:]), e.Uint64(floor[32:])}}
+		return true
+	}
+	if d, ok := parseDeparture(p); ok {
+		t.departed[d.Object] = d
 		return true
 	}
 	if len(p.Identity) != len(objectID{}) {
@@ -350,18 +356,14 @@ func (t *Tracker) apply(b *sdk.Batch, l listing) {
 	for id, p := range t.parts {
 		o, exists := l.known[id]
 		if !exists {
-			if p.inFlight {
-				continue
+			if !p.inFlight {
+				t.noteMissing(b, p, l.keyExists[p.Key])
+				retired = append(retired, p)
 			}
-			if !p.complete && !p.errorOnly {
-				b.Gap("the object "+p.Key+" was deleted or replaced before it was read to its end", 0)
-			} else if !p.errorOnly && l.keyExists[p.Key] {
-				b.Gap("the object "+p.Key+" was overwritten; "+fileroot.RewrittenGap, 0)
-			}
-			retired = append(retired, p)
 			continue
 		}
 		if p.Object = o; p.complete && !p.inFlight {
+			t.removeDeparture(b, id)
 			done = append(done, p)
 			continue
 		}
@@ -373,6 +375,7 @@ func (t *Tracker) apply(b *sdk.Batch, l listing) {
 		case p.inFlight:
 		case p.Archived && p.At.Offset == 0:
 			l.archived.Add(p.Key)
+			t.clearUnread(b, p)
 			retired = append(retired, p)
 		case p.backoff.Skip():
 		default:
@@ -401,7 +404,23 @@ func (t *Tracker) apply(b *sdk.Batch, l listing) {
 		b.Retire(p.number)
 		delete(t.parts, p.id)
 	}
+	t.evictDepartures(b)
 	t.announce(b)
+}
+
+// noteMissing handles an object that has a position and is no longer listed. overwritten means that
+// another has its key.
+func (t *Tracker) noteMissing(b *sdk.Batch, p *Part, overwritten bool) {
+	t.clearUnread(b, p) // a gap or a message error accounts for the rest of it
+	switch {
+	case p.errorOnly:
+	case !p.complete && !t.HasReturned(p):
+		b.Gap("the object "+p.Key+" was deleted or replaced before it was read to its end", 0)
+	case overwritten:
+		b.Gap("the object "+p.Key+" was overwritten; "+fileroot.RewrittenGap, 0)
+	default:
+		t.addDeparture(b, p)
+	}
 }
 
 // announce assigns partitions to the queued objects. Doing so before any of them is read keeps the

@@ -50,9 +50,12 @@ func (t *Tracker) ErrorPart(b *sdk.Batch, p *Part) *Part {
 	return e
 }
 
-// unreadCounts counts the objects that are reported as not read. Up to maxUnread have an entry under their own
-// name. The others share one, so that their table stays marked until the last is read.
-type unreadCounts struct{ named, unnamed int }
+// unreadObjects are those that are reported as not read. Up to maxUnread have an entry under their own
+// name. The others share one, so that their table stays marked until the last is read or removed.
+type unreadObjects struct {
+	named   map[string]*Part // by key; of two versions, the later one
+	unnamed int
+}
 
 // reportUnread lists an object as not read, unless it is already.
 func (t *Tracker) reportUnread(b *sdk.Batch, p *Part, problem error) {
@@ -60,8 +63,11 @@ func (t *Tracker) reportUnread(b *sdk.Batch, p *Part, problem error) {
 		return
 	}
 	p.reported = true
-	if t.unread.named < maxUnread {
-		t.unread.named++
+	if t.unread.named == nil {
+		t.unread.named = map[string]*Part{}
+	}
+	if len(t.unread.named) < maxUnread {
+		t.unread.named[p.Key] = p
 		b.Unread(p.Key, problem.Error())
 		return
 	}
@@ -73,7 +79,7 @@ func (t *Tracker) reportUnread(b *sdk.Batch, p *Part, problem error) {
 	}
 }
 
-// clearUnread takes back the report of an object that has now been read.
+// clearUnread takes back the report of an object that has now been read, or is gone.
 func (t *Tracker) clearUnread(b *sdk.Batch, p *Part) {
 	switch {
 	case p.unnamed:
@@ -81,8 +87,8 @@ func (t *Tracker) clearUnread(b *sdk.Batch, p *Part) {
 		if t.unread.unnamed == 0 {
 			b.Unread(t.unnamedEntry(), "")
 		}
-	case p.reported:
-		t.unread.named--
+	case t.unread.named[p.Key] == p:
+		delete(t.unread.named, p.Key)
 		b.Unread(p.Key, "")
 	}
 	p.reported, p.unnamed = false, false

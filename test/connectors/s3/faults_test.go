@@ -288,3 +288,28 @@ func TestOverwrittenObjectIsAGap(t *testing.T) {
 		t.Errorf("an object that was read and deleted is reported: %s", done.Stderr)
 	}
 }
+
+func TestObjectThatReturnsIsNotReadAgain(t *testing.T) {
+	t.Parallel()
+	m, p := newMock(t), startNode(t)
+	m.put("in/a", rows(1, 2))
+	p.Do(program(config(m.URL), reader("mock", "FOLLOW"), toFile, "CREATE RELAY sums SCHEMA item UNBRANCHED",
+		"CREATE WINDOW PROCESSOR total FROM items WIDTH 9 MESSAGES STEP 9 MESSAGES TO sums SET n = SUM(input.n)", "START"))
+	awaitOutput(t, p, rows(1, 2))
+	for i, restart := range []bool{false, true} {
+		m.put("in/a", "")
+		nodes.Eventually(t, "the object is forgotten", func() bool { return !strings.Contains(p.Ingestor("reader").Text, "in/a") })
+		if restart {
+			p.Restart()
+		}
+		m.put("in/a", rows(1, 2))
+		m.put(fmt.Sprint("in/b", i), rows(3+i, 3+i))
+		awaitOutput(t, p, rows(1, 3+i))
+	}
+	p.AwaitMatch("WINDOW PROCESSOR total", `"rows":4,.*"counting":"exact"`)
+
+	// It has a position again, which reveals that it is overwritten.
+	m.put("in/a", rows(5, 5))
+	awaitOutput(t, p, rows(1, 5))
+	p.AwaitDescribed("INGESTOR reader", "in/a was overwritten")
+}

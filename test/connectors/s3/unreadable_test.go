@@ -139,3 +139,14 @@ func TestObjectThatTheServiceDecompresses(t *testing.T) {
 		t.Fatalf("%d bytes: %+v", len(got), done)
 	}
 }
+
+func TestRemovedObjectIsNoLongerUnread(t *testing.T) {
+	t.Parallel()
+	m, p := newMock(t), startNode(t)
+	m.put("in/corrupt", "\x1f\x8b\x08 not gzip")
+	p.Do(program(config(m.URL), reader("mock", "FOLLOW")+" ON MESSAGE ERROR WARN", toFile, "START"))
+	isUnread := func() bool { return strings.Contains(p.Ingestor("reader").Text, "unread") }
+	nodes.Eventually(t, "the object is listed as unread", isUnread)
+	m.put("in/corrupt", "")
+	nodes.Eventually(t, "the entry is cleared", func() bool { return !isUnread() })
+}
