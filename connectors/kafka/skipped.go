@@ -84,6 +84,7 @@ func (s *source) checkGroup(ctx context.Context, furthest map[int32]position) (i
 		// Joining the group would succeed once the problem is solved, with the offsets unchecked.
 		return nil, fmt.Errorf("consumer group %q: %w", s.group, err)
 	}
+	var repeated []string
 	for id, last := range processed {
 		if _, moves := s.moves[id]; moves { // the group's offset will be replaced
 			continue
@@ -98,6 +99,10 @@ func (s *source) checkGroup(ctx context.Context, furthest map[int32]position) (i
 			continue
 		}
 		marked := s.mayBeOwnCommit(committed.Metadata)
+		if !marked && committed.At >= 0 && committed.At <= last.offset {
+			repeated = append(repeated, s.partitionName(id))
+			continue
+		}
 		if marked {
 			// The commit may be this ingestor's own. That can be ruled out only if it stores its progress
 			// before each commit, as it does for stateful operators, and has no other instance or subtask.
@@ -119,6 +124,10 @@ func (s *source) checkGroup(ctx context.Context, furthest map[int32]position) (i
 			})
 			ids = append(ids, id)
 		}
+	}
+	if len(repeated) > 0 { // this is no gap, as in reportRestarts
+		s.addWarning("rewind of group "+s.group, fmt.Sprintf("another program has moved %d of its offsets back, "+
+			"such as that of %s, so rows repeat", len(repeated), slices.Min(repeated)))
 	}
 	return ids, nil
 }

@@ -6,6 +6,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -46,7 +48,7 @@ func (s *source) correctStarts(ctx context.Context) error {
 			"partition that goes to another subtask than before skips its backlog", s.group)
 	}
 	if !s.resumesAtCopies() {
-		s.warnOfRepeats(copies, offsets[s.topic.name])
+		s.reportRestarts(copies, offsets[s.topic.name])
 		return nil
 	}
 
@@ -78,23 +80,33 @@ func (s *source) resumesAtCopies() bool {
 	return s.latest() || counted && s.request.Instances <= 1 && s.topic.id != noTopicID
 }
 
-// warnOfRepeats has DESCRIBE show that partitions without a group offset start at their oldest record,
-// although the ingestor had stopped elsewhere. It is no gap, because a new view that is meant to get
-// those records is complete. It is called during Open.
-func (s *source) warnOfRepeats(copies map[int32]position, offsets map[int32]kadm.OffsetResponse) {
-	restarted := 0
-	for id, at := range copies {
+// reportRestarts reports the partitions that start at their oldest record for lack of a group offset,
+// although the ingestor had stopped elsewhere. It is called during Open.
+//
+// If that record follows the host's copy, retention has removed those in between, which is a gap. If it
+// precedes the copy, rows repeat. That is only a warning, because a new view that is meant to get those
+// records is complete.
+func (s *source) reportRestarts(copies map[int32]position, offsets map[int32]kadm.OffsetResponse) {
+	repeated := 0
+	for _, id := range slices.Sorted(maps.Keys(copies)) {
 		o, found := offsets[id]
 		_, moves := s.moves[id]
 		lost := !found || o.Err == nil && o.At < 0
-		if lost && !moves && s.starts[id] != at.offset+1 {
-			restarted++
+		next := copies[id].offset + 1
+		switch {
+		case !lost || moves:
+		case s.starts[id] < next:
+			repeated++
+		case s.starts[id] > next:
+			// The copy can lag after a crash, or if another subtask has taken over the partition.
+			s.addGap(0, "partition %s: group %q has no offset, and offsets %d to %d have expired, probably before "+
+				"they were read", s.partitionName(id), s.group, next, s.starts[id]-1)
 		}
 	}
-	if restarted > 0 {
+	if repeated > 0 {
 		s.addWarning("offsets of group "+s.group, fmt.Sprintf("the group is new or has lost its offsets, so %d of %d "+
 			"partitions are read again from their oldest record, and rows may repeat; OFFSET BY DOMAIN prevents that",
-			restarted, s.topic.partitions()))
+			repeated, s.topic.partitions()))
 	}
 }
 
@@ -107,6 +119,6 @@ func (s *source) reportLostOffsets(group string) {
 			"oldest record", group, s.topic.name)
 		return
 	}
-	s.log.Warn("the consumer group is new or its offsets have expired; the topic is read again from its oldest record",
-		"group", group)
+	s.addWarning("offsets of group "+group, "the consumer group is new or its offsets have expired; "+
+		"the topic is read again from its oldest record")
 }

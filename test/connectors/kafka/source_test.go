@@ -305,6 +305,52 @@ func TestExpiredGroupOfAStatelessPipelineIsReported(t *testing.T) {
 	w.AwaitMatch("INGESTOR feed", "1 of 2 partitions are read again")
 }
 
+// After a long stop, retention removes the records as well as the group's offsets.
+func TestExpiredGroupWithExpiredRecordsIsAGap(t *testing.T) {
+	t.Parallel()
+	w := start(t, 1)
+	w.define(copyProgram{})
+	w.send(1, 2, 1)
+	w.expect(rows(1, 2))
+	w.stop("$GROUP")
+	w.send(3, 5, 1)
+	w.deleteGroup()
+	var before kadm.Offsets
+	before.AddOffset(w.in, 0, 4, -1)
+	_, err := w.admin.DeleteRecords(t.Context(), before)
+	nodes.NoError(t, err)
+	w.do("START")
+	w.expect(rows(1, 2) + rows(5, 5))
+	w.AwaitMatch("INGESTOR feed", "offsets 2 to 3 have expired")
+	if strings.Contains(w.Node.Log(), "rows may repeat") {
+		t.Error("the ingestor warns of repeats")
+	}
+}
+
+func TestRewoundGroupOfAStatelessPipelineIsReported(t *testing.T) {
+	t.Parallel()
+	w := start(t, 1)
+	w.define(copyProgram{})
+	w.send(1, 2, 1)
+	w.expect(rows(1, 2))
+	restartAt := func(offset int64) {
+		w.stop("$GROUP")
+		var moved kadm.Offsets
+		moved.AddOffset(w.in, 0, offset, -1)
+		nodes.Poll(t, "the offset is set", func() bool { return w.admin.CommitAllOffsets(t.Context(), w.group, moved) == nil })
+		w.do("START")
+	}
+	restartAt(2) // where it was
+	w.send(3, 3, 1)
+	w.expect(rows(1, 3))
+	if strings.Contains(w.Node.Log(), "rows repeat") {
+		t.Fatal("the ingestor warns without a cause")
+	}
+	restartAt(2)
+	w.expect(rows(1, 3) + rows(3, 3))
+	w.AwaitMatch("INGESTOR feed", "has moved 1 of its offsets back")
+}
+
 // Release 0.3 stored no copy of a group's offsets.
 func TestExpiredGroupWithoutCopiesIsAGap(t *testing.T) {
 	t.Parallel()
