@@ -50,6 +50,8 @@ type commit struct {
 	Spec  int       `json:"partition_spec"`
 	Rows  int64     `json:"rows"`
 	Keyed bool      `json:"keyed,omitempty"`
+	// Empty means that the commit only stores a token.
+	Empty bool `json:"empty,omitempty"`
 	// Previous and Next are the tokens. Next is nil unless the emitter has MODE EXACTLY ONCE.
 	Previous []byte `json:"previous_token"`
 	Next     []byte `json:"next_token"`
@@ -62,6 +64,8 @@ type commit struct {
 	RestoreBy int64 `json:"restore_by"`
 	// Lost means that the catalog has dropped the commit, and it could not be restored.
 	Lost bool `json:"lost,omitempty"`
+	// RolledBack marks the journal's entry for sink.rolledBack. It has no Sequence, so release 0.6 ignores it.
+	RolledBack bool `json:"rolled_back,omitempty"`
 
 	files  []iceberg.DataFile // nil in a commit from the journal, until it is restored
 	upsert *upsert            // of a Keyed commit; dropped when it is confirmed
@@ -112,6 +116,7 @@ func (s *sink) commitFiles(ctx context.Context, previous, next []byte) error {
 		ID: uuid.NewString(), Table: s.table.Metadata().TableUUID(), Spec: s.table.Metadata().DefaultPartitionSpec(),
 		Previous: previous, Next: next, RestoreBy: osclock.UTC().NS() + int64(restorePeriod), files: s.files,
 		Keyed: s.schema.Keyed(), upsert: s.upsert,
+		Empty: len(s.files) == 0 && (s.upsert == nil || s.upsert.keys == nil),
 	}
 	for _, file := range s.files {
 		s.pending.Rows += file.Count()
@@ -185,6 +190,7 @@ func (s *sink) appendNext(ctx context.Context) (done bool, err error) {
 	if lost := s.nextToRestore(t); lost != nil {
 		return false, s.restore(ctx, t, lost)
 	}
+	s.checkRollback(t)
 	c := s.pending
 	switch {
 	case c == nil:

@@ -39,12 +39,15 @@ func newJournal(tableLocation, emitterID string) journal {
 	return journal{location: fmt.Sprintf("%s/metadata/nervix-commits-%x.stats", tableLocation, id[:8])}
 }
 
-// writeJournal stores s.recent and s.lost if they have changed.
+// writeJournal stores s.recent, s.lost and s.rolledBack if they have changed.
 func (s *sink) writeJournal(ctx context.Context) {
 	j := &s.journal
 	commits := s.recent
 	if s.lost != nil {
 		commits = append(slices.Clip(commits), s.lost)
+	}
+	if s.rolledBack != nil {
+		commits = append(slices.Clip(commits), s.rolledBack)
 	}
 	content, _ := json.Marshal(commits) // none of its types can fail
 	if bytes.Equal(content, j.written) {
@@ -98,6 +101,8 @@ func (s *sink) recoverCommits(ctx context.Context) error {
 	}
 	for _, c := range commits {
 		switch {
+		case c.RolledBack:
+			s.rolledBack = &c
 		case !c.Lost:
 			s.recent = append(s.recent, &c)
 		case c.Table == s.table.Metadata().TableUUID():
@@ -105,6 +110,7 @@ func (s *sink) recoverCommits(ctx context.Context) error {
 		}
 	}
 	if !slices.ContainsFunc(s.recent, func(c *commit) bool { return c.lostFrom(s.table) }) {
+		s.checkRollback(s.table)
 		return nil
 	}
 	if err := s.commitMissing(ctx); err != nil {

@@ -81,6 +81,8 @@ type sink struct {
 	recent  []*commit          // the last acknowledged commits, oldest first
 	lost    *commit            // the last one that the table lacks for good, or nil
 	journal journal
+	// rolledBack is a commit that a rollback of the table has undone, or nil.
+	rolledBack *commit
 
 	searchTime      time.Duration // spent on old rows in the current attempt to commit
 	unmergedCommits int           // left until manifests are merged again

@@ -19,6 +19,7 @@ const (
 	orphansRemain    problem = "cannot delete the files of an abandoned commit; they remain as orphans"
 	commitLost       problem = "the catalog has lost a confirmed commit, so the table lacks its rows; " +
 		"upgrade the catalog, or give the table a single writer"
+	commitRolledBack problem = "a rollback has undone commits of this emitter, and their rows are not sent again"
 )
 
 // report shows a problem in DESCRIBE EMITTER, or clears it if cause is nil.

@@ -139,3 +139,47 @@ t.transaction().set_properties({'commit.manifest.min-count-to-merge': '2'}).comm
 		})
 	}
 }
+
+func TestIcebergRollbackIsAWarning(t *testing.T) {
+	t.Parallel()
+	s, p := server(t), startNode(t)
+	name := createTable(t, unique())
+	table := "catalog().load_table('ns." + name + "')"
+	const warning = "a rollback has undone"
+	passOn := func(w http.ResponseWriter, r *http.Request, next http.Handler) { next.ServeHTTP(w, r) }
+	nodes.WriteFile(t, p.Node.Root+"/in", nil)
+	p.Do(program("n I64", s3Client(s, s.Password), catalogClient(proxy(t, s, passOn)), followJSON, toTable(name, "10ms")))
+
+	// Neither expiry nor the rollback of another writer's commit concerns the emitter.
+	deliver(t, p, 1)
+	deliver(t, p, 2)
+	python(t, `t = %s
+first, second = sorted(t.snapshots(), key=lambda s: s.sequence_number)
+t.append(numbers(9, 9))
+t.manage_snapshots().rollback_to_snapshot(second.snapshot_id).commit()
+t.refresh().maintenance.expire_snapshots().by_id(first.snapshot_id).commit()`, table)
+	deliver(t, p, 3)
+	if strings.Contains(p.Node.Log(), warning) {
+		t.Fatal("the emitter warns without a cause")
+	}
+
+	undone := python(t, `t = %s
+print(t.current_snapshot().snapshot_id)
+t.manage_snapshots().rollback_to_snapshot(t.current_snapshot().parent_snapshot_id).commit()`, table)
+	deliver(t, p, 4)
+	p.AwaitDescribed("EMITTER writer", warning)
+
+	// The warning outlasts the sink, and its list of recent commits.
+	for n := range 8 {
+		deliver(t, p, 5+n)
+	}
+	p.Restart()
+	p.AwaitDescribed("EMITTER writer", "the last was snapshot "+undone)
+
+	// Returning to that snapshot ends its warning, but undoes the later commits.
+	undone = python(t, `t = %s
+print(t.current_snapshot().snapshot_id)
+t.manage_snapshots().set_current_snapshot(snapshot_id=%s).commit()`, table, undone)
+	deliver(t, p, 13)
+	p.AwaitDescribed("EMITTER writer", "the last was snapshot "+undone)
+}
