@@ -87,6 +87,9 @@ func (s *sink) Open(ctx context.Context, r sdk.SinkRequest) error {
 		}
 		defer s.unlockCommits()
 	}
+	if s.format != nil && s.sharedRoot == nil { // partitions are opened too often to list their directories
+		s.recallSavedTail()
+	}
 	return s.repair()
 }
 

@@ -9,6 +9,8 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/nervix-go/nervix/connectors/file/fileconn/pack"
@@ -98,7 +100,7 @@ func (s *sink) repairMembers(size int64) (int64, error) {
 // saveTail copies the end of the file to a hidden file beside it.
 func (s *sink) saveTail(from, size int64) error {
 	dir, base := filepath.Split(s.name)
-	name := filepath.Join(dir, fmt.Sprintf(".%s.%d.damaged", base, osclock.UTC().NS()))
+	name := filepath.Join(dir, fmt.Sprint(".", base, ".", osclock.UTC().NS(), damagedSuffix))
 	f, err := s.root.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return err
@@ -107,9 +109,31 @@ func (s *sink) saveTail(from, size int64) error {
 	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
 		return errors.Join(err, s.root.Remove(name))
 	}
-	s.request.Warnings.Set("damaged "+s.path, fmt.Sprintf("%s may lack rows: its last %d bytes were incomplete or "+
-		"corrupt %s data, and were moved to %s", s.path, size-from, s.format.Name, s.root.Path(name)))
+	s.warnOfSavedTail(name)
 	return nil
+}
+
+// damagedSuffix ends the name of a file that saveTail has written.
+const damagedSuffix = ".damaged"
+
+func (s *sink) warnOfSavedTail(name string) {
+	s.request.Warnings.Set("damaged "+s.path, fmt.Sprintf("%s may lack rows: incomplete or corrupt %s data was moved "+
+		"from its end to %s; to clear this warning, delete that file and restart the domain",
+		s.path, s.format.Name, s.root.Path(name)))
+}
+
+// recallSavedTail repeats the warning of an earlier sink if the file that it has saved still exists.
+func (s *sink) recallSavedTail() {
+	dir := filepath.Dir(s.name)
+	names, _ := s.root.Names(dir) // a sink needs no permission to list its directory
+	saved := regexp.MustCompile(`^\.\d+` + regexp.QuoteMeta(damagedSuffix) + `$`)
+	for _, name := range slices.Backward(names) {
+		rest, ok := strings.CutPrefix(name, "."+filepath.Base(s.name))
+		if ok && saved.MatchString(rest) {
+			s.warnOfSavedTail(filepath.Join(dir, name))
+			return
+		}
+	}
 }
 
 // finishEmpty writes an empty member if there were no rows: a file of zero bytes is no valid archive.

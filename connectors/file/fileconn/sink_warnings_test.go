@@ -36,16 +36,18 @@ func TestDamagedOutputIsAWarning(t *testing.T) {
 	require.NoError(t, archive.Close())
 	require.NoError(t, os.WriteFile(w.path("out.gz"), file.Bytes()[:file.Len()-4], 0o600))
 
-	events := make(sinkWarnings, 16)
-	session, err := w.host.OpenSink(t.Context(), w.sinkPlan("out.gz"), events)
-	require.NoError(t, err)
-	defer session.Close(t.Context())
-	select {
-	case warning := <-events:
-		if !strings.Contains(warning, "out.gz may lack rows") {
-			t.Errorf("got the warning %q", warning)
+	for _, sink := range []string{"the first sink", "its successor"} {
+		events := make(sinkWarnings, 16)
+		session, err := w.host.OpenSink(t.Context(), w.sinkPlan("out.gz"), events)
+		require.NoError(t, err)
+		select {
+		case warning := <-events:
+			if !strings.Contains(warning, "out.gz may lack rows") {
+				t.Errorf("%s has the warning %q", sink, warning)
+			}
+		case <-osclock.NewAlarm(time.Minute).C():
+			t.Errorf("%s has no warning", sink)
 		}
-	case <-osclock.NewAlarm(time.Minute).C():
-		t.Error("there is no warning")
+		session.Close(t.Context())
 	}
 }
