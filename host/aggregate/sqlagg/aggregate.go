@@ -56,6 +56,8 @@ type Aggregate struct {
 	exactKey, positioned bool
 	// reversed sorts later positions and greater ties first.
 	reversed bool
+	// picksText is set for min and max of text or bytes, which compare whole values where keys are truncated.
+	picksText bool
 	// limit is the number of leading values that the result depends on, or 0 for all.
 	limit int64
 	// cursors is the number of ranks that the result reads.

@@ -80,7 +80,7 @@ func (acc *Accumulator) insert(e entry) {
 
 	// No row is ever removed, so a value beyond the limit can never become part of the result.
 	if a.Bounded() && acc.count > 0 && len(acc.own.blocks) > 0 {
-		if best := &acc.own.blocks[0][0]; bytes.Compare(e.key, best.key) < 0 {
+		if best := &acc.own.blocks[0][0]; acc.precedes(e, best) {
 			best.key = append(best.key[:0], e.key...)
 			best.value = e.appendValue(best.value[:0])
 		}

@@ -3,6 +3,7 @@
 package sqlagg
 
 import (
+	"bytes"
 	"slices"
 	"strconv"
 
@@ -71,8 +72,55 @@ func extreme(which end, nulls nullRule) func(*Aggregate) error {
 		if len(a.Args) > 1 {
 			a.breakTies(a.mode != Weighted && !a.Distinct)
 		}
-		return a.pick(nulls)
+		err := a.pick(nulls)
+		if t := a.argTypes[0]; len(a.Args) == 1 && len(a.Parameters) == 0 && t.IsScalar() && t.Has(types.String, types.Bytes) {
+			a.picksText = true
+			a.result = (*Accumulator).appendExtremeText
+		}
+		return err
 	}
+}
+
+// appendExtremeText appends the min or max of text or bytes. It compares the values of the leading entries
+// whose keys do not order them.
+func (acc *Accumulator) appendExtremeText(dst []byte) ([]byte, error) {
+	start, first := len(dst), true
+	for e := range acc.entries {
+		if !first && !sameSortPrefix(e.key, acc.key) {
+			break
+		}
+		if first || acc.aggregate.textPrecedes(e.value(), dst[start:]) {
+			dst = append(dst[:start], e.value()...)
+		}
+		if len(e.key) <= sortKeyBytes {
+			break
+		}
+		acc.key, first = append(acc.key[:0], e.key...), false
+	}
+	return dst, nil
+}
+
+// precedes reports whether an item comes before the only entry of a Bounded accumulator.
+func (acc *Accumulator) precedes(e entry, best *pair) bool {
+	if !acc.aggregate.picksText || !sameSortPrefix(e.key, best.key) {
+		return bytes.Compare(e.key, best.key) < 0
+	}
+	stored, ok := acc.readEntry(best.key, best.value)
+	return ok && acc.aggregate.textPrecedes(e.value(), stored.value())
+}
+
+// sameSortPrefix reports whether the keys of two values are truncated, and differ at most in their digests.
+func sameSortPrefix(x, y []byte) bool {
+	return min(len(x), len(y)) > sortKeyBytes && bytes.Equal(x[:sortKeyBytes], y[:sortKeyBytes])
+}
+
+// textPrecedes reports whether min or max prefers the stored value x to y.
+func (a *Aggregate) textPrecedes(x, y []byte) bool {
+	left, right := reader{rest: x}, reader{rest: y}
+	if a.primary[0].Descending {
+		left, right = right, left
+	}
+	return bytes.Compare(left.sized(), right.sized()) < 0
 }
 
 // endpoint selects the first or last row. Among rows that ORDER BY does not tell apart, the earliest wins

@@ -320,3 +320,28 @@ func FuzzState(f *testing.F) {
 		}
 	})
 }
+
+func TestExtremesOfLongTexts(t *testing.T) {
+	prefix := strings.Repeat("x", sortKeyBytes)
+	var values []string
+	for _, suffix := range strings.Fields("f c i a h j b e g d") {
+		values = append(values, `"`+prefix+suffix+`"`)
+	}
+	text := types.Of(types.String)
+	column := parseColumn(t, text, "["+strings.Join(values, ",")+"]")
+	for function, want := range map[string]struct {
+		winner         int
+		first, without string
+	}{"min": {3, `"a"`, `"b"`}, "max": {5, `"j"`, `"i"`}} {
+		for _, mode := range []Mode{Growing, Sliding, Arriving, Weighted} {
+			a := bind(t, Call{Function: function, Args: []int{0}}, text, mode)
+			items := itemsOf(a, column, column)
+			acc := accumulate(a, items)
+			require.Equal(t, strings.Replace(result(t, acc), prefix, "", 1), want.first)
+			if mode == Weighted {
+				acc.Update(items[want.winner], -1)
+				require.Equal(t, strings.Replace(result(t, acc), prefix, "", 1), want.without)
+			}
+		}
+	}
+}
