@@ -74,11 +74,11 @@ func (s *session) executeCommand(ctx context.Context, c *command, columns []quer
 		s.closeCursors(0)
 		s.locks.UnlockAll()
 		s.deallocateAll()
-		s.drawn = nil
+		s.drawn, s.lastDrawn = nil, nil
 		result.DeallocateAll = true
 		err = s.discardTemporary(ctx)
 	case verbDiscardSequences:
-		s.drawn = nil
+		s.drawn, s.lastDrawn = nil, nil
 	case verbDiscardTemporary:
 		err = s.discardTemporary(ctx)
 	case verbDeallocate:

@@ -196,6 +196,7 @@ func (s *session) send(
 	if s.txn.definitions.IsZero() {
 		s.txn.definer = s.role()
 	}
+	s.definedSinceDrawn = true
 	request := control.Request{User: s.role(), Domain: s.domain, Text: text, Transaction: s.txn.definitions}
 	request.Session, request.Login = s.ownerTag, s.loginBehindRole()
 	request.Preconditions = preconditions

@@ -241,12 +241,7 @@ func (r sequenceRows) callRepeatedly(ctx context.Context, arguments []arrow.Arra
 func (r sequenceRows) call(ctx context.Context, arguments []arrow.Array, row int) (int64, error) {
 	s := r.session
 	if r.function == "lastval" {
-		value, known := s.drawn[s.lastDrawn]
-		if !known {
-			return 0, query.NewError(fault.CursorState, "this session has taken no value from a sequence",
-				"insert a row or call nextval first")
-		}
-		return value, nil
+		return s.lastval(ctx)
 	}
 	q, err := s.findSequence(ctx, strings.ReplaceAll(arguments[0].ValueStr(row), `"`, ""), arguments[1].ValueStr(row), false)
 	if err != nil {
@@ -286,9 +281,46 @@ func (r sequenceRows) call(ctx context.Context, arguments []arrow.Array, row int
 	return value, err
 }
 
+// lastval returns the value that the session has drawn last, unless it has dropped that sequence since.
+//
+// The drops of other sessions do not count. A table that one of them copies gets another ID, which would look like a
+// drop, and fail the lastval that follows a successful INSERT.
+func (s *session) lastval(ctx context.Context) (int64, error) {
+	const hint = "insert a row or call nextval first"
+	if len(s.lastDrawn) == 0 {
+		return 0, query.NewError(fault.CursorState, "this session has taken no value from a sequence", hint)
+	}
+	if s.definedSinceDrawn {
+		at, err := s.currentRevision(ctx, ident.RightConnect)
+		if err != nil {
+			return 0, err
+		}
+		if !s.hasSequence(at, s.lastDrawn) {
+			return 0, query.NewError(fault.CursorState, "the sequence of this session's last value was dropped", hint)
+		}
+	}
+	return s.drawn[s.lastDrawn[0]], nil
+}
+
+// hasSequence reports whether a committed table has a sequence with one of some IDs.
+func (s *session) hasSequence(at revision, ids []string) bool {
+	for def := range at.graph.Catalog().OfKind(ident.KindTable) {
+		table := ast.AsWritableTable(def)
+		if table == nil {
+			continue
+		}
+		for i, column := range table.Columns {
+			if column.Identity != nil && slices.Contains(ids, s.txn.writes.SequenceID(s.sequenceOf(at, table, i))) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // noteDrawn implements query.Call.Drawn.
 func (s *session) noteDrawn(sequence string, last int64) {
-	s.lastDrawn = sequence
+	s.lastDrawn, s.definedSinceDrawn = append(s.lastDrawn[:0], sequence), false
 	s.setCurrval(sequence, last)
 }
 

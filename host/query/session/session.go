@@ -122,8 +122,10 @@ type session struct {
 	cursors        map[string]*cursor
 	// drawn has the result of currval, by write.Transaction.SequenceID.
 	drawn map[string]int64
-	// lastDrawn is the key in drawn of the result of lastval.
-	lastDrawn string
+	// lastDrawn begins with the key in drawn of the result of lastval. The IDs of that sequence's copies follow.
+	lastDrawn []string
+	// definedSinceDrawn is set if the session may have dropped that sequence.
+	definedSinceDrawn bool
 	// declared counts the cursors that were ever declared.
 	declared int
 	// lastSavepoint counts the savepoints that were ever created.

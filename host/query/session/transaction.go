@@ -258,6 +258,9 @@ func (s *session) commitFencedWrites(ctx context.Context) error {
 		if last, known := s.drawn[original]; known {
 			s.setCurrval(copied, last)
 		}
+		if slices.Contains(s.lastDrawn, original) {
+			s.lastDrawn = append(s.lastDrawn, copied)
+		}
 	}
 	fence, err := s.fenceFor(t.definitions, parseQueued(t.queued))
 	if err != nil {
