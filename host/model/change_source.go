@@ -168,7 +168,8 @@ func (c *Candidate) survivingState() []ident.Ref {
 	})
 	refs = slices.DeleteFunc(refs, func(ref ident.Ref) bool {
 		restarts := slices.ContainsFunc(c.Restarts, func(l StateLoss) bool { return l.Ref == ref })
-		return restarts || !c.keepsCounting(ref)
+		renewed := slices.ContainsFunc(c.Renewals, func(r Renewal) bool { return r.Processor == ref.Name })
+		return restarts || renewed && ast.StateOf(ref.Kind) == ast.Checkpoints || !c.keepsCounting(ref)
 	})
 	slices.SortFunc(refs, catalog.CompareRefs)
 	return refs
@@ -190,7 +191,8 @@ func (c *Candidate) sourceChange(ref ident.Ref, former []string) SourceChange {
 	for _, ingestor := range slices.SortedFunc(maps.Keys(after), catalog.CompareRefs) {
 		change.Recount = cmp.Or(change.Recount, c.recount(ingestor, before, after[ingestor], former))
 	}
-	if slices.ContainsFunc(c.Repeats, func(r Repeat) bool { return r.Emitter == ref }) {
+	repeats := slices.ContainsFunc(c.Repeats, func(r Repeat) bool { return r.Emitter == ref })
+	if repeats || slices.Contains(c.RecountingGuests, ref) {
 		change.Recount = cmp.Or(change.Recount, "a table or view upstream was rebuilt")
 	}
 	for ingestor, source := range before {

@@ -93,6 +93,8 @@ type Candidate struct {
 	// with any. Repeats lists the emitters whose sinks are not corrected.
 	Restarts []StateLoss
 	Repeats  []Repeat
+	// RecountingGuests lists the WASM processors that get the rows of those again. They do not start again too.
+	RecountingGuests []ident.Ref
 	// Losses lists all state that the changes end. It is empty in a domain that has never run.
 	Losses losses.List
 	// MemoryGrowth is the estimated growth of the definitions in bytes. It is 0 without MemoryRoom.

@@ -251,11 +251,11 @@ func (c *candidate) listSQLEffects(result *Candidate) {
 		case out.Change.Plan != "":
 			result.ViewChanges = append(result.ViewChanges, out.Change)
 			if out.Reset != "" {
-				result.Repeats = append(result.Repeats, c.repeatingEmitters(put)...)
+				c.listRepeats(result, put)
 			}
 		case c.startsAgain(put.Ref):
 			result.Restarts = append(result.Restarts, StateLoss{put.Ref, c.sql.outcomes[put.Ref].Reset})
-			result.Repeats = append(result.Repeats, c.repeatingEmitters(put)...)
+			c.listRepeats(result, put)
 		case restarted:
 			result.Restarts = append(result.Restarts, StateLoss{put.Ref, object(owner) + " is reset"})
 		}
@@ -282,7 +282,8 @@ type Repeat struct {
 	Repeated ident.Ref
 }
 
-func (c *candidate) repeatingEmitters(owner Put) (list []Repeat) {
+// listRepeats adds the readers of a table or view that starts again to Repeats and RecountingGuests.
+func (c *candidate) listRepeats(result *Candidate, owner Put) {
 	repeated := owner.Ref
 	text := "it repeats the rows of " + object(owner.Ref) + "; its sink keeps the old rows"
 	if compiled := astutil.CompiledOf(owner.Definition); len(compiled.Missed) > 0 && len(compiled.Replayed) == 0 {
@@ -298,10 +299,12 @@ func (c *candidate) repeatingEmitters(owner Put) (list []Repeat) {
 	})
 	for _, ref := range readers {
 		if emitter, ok := c.base.Find(ref).(*ast.CreateEmitter); ok && !generations.IsCorrected(c.base, c.now, emitter) {
-			list = append(list, Repeat{ref, text, repeated})
+			result.Repeats = append(result.Repeats, Repeat{ref, text, repeated})
+		}
+		if ast.StateOf(ref.Kind) == ast.Checkpoints && repeated != (ident.Ref{}) {
+			result.RecountingGuests = append(result.RecountingGuests, ref)
 		}
 	}
-	return list
 }
 
 // compileInputs compiles the views that a view reads. It returns nil unless an input is invalid.

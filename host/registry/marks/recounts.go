@@ -13,24 +13,43 @@ import (
 	"github.com/nervix-go/nervix/host/registry"
 )
 
-// Recounted returns an update for each view that keeps its state while an NSPL ingestor delivers records to it
-// again. after has the definitions after the change. A table that is read again resets or corrects its views.
-func Recounted(d *registry.Domain, after catalog.Catalog, recounts []model.SourceChange) (updates []registry.MarkUpdate) {
+// Recounted returns an update for each view whose result may count rows twice. after has the definitions after
+// the change.
+//
+// That is so if the view keeps its state while an NSPL ingestor delivers records to it again. A table that is
+// read again resets or corrects its views, but not the state of a WASM processor on the way to them.
+func Recounted(
+	d *registry.Domain, after catalog.Catalog, recounts []model.SourceChange,
+) (updates []registry.MarkUpdate) {
 	isWritten := func(ingestor ident.Ref) bool { return !ast.IsGenerated(after.Find(ingestor)) }
 	marked := map[ident.Ref]bool{}
+	mark := func(view ident.Ref, cause string) {
+		if view.Kind != ident.KindView || marked[view] {
+			return
+		}
+		marked[view] = true
+		event := loss.Event{Kind: loss.MissedChange, Count: 1, Cause: cause}
+		updates = append(updates, registry.MarkUpdate{
+			Origin: New(d, after).own(view).object, Update: loss.Update{Op: loss.Add, Event: event},
+		})
+	}
 	for _, c := range recounts {
 		view := after.Declared(c.Ref)
 		if view.Kind != ident.KindView || marked[view] {
 			continue
 		}
-		if !slices.ContainsFunc(model.IngestorsAbove(after, c.Ref), isWritten) {
+		if slices.ContainsFunc(model.IngestorsAbove(after, c.Ref), isWritten) {
+			mark(view, "rows may count twice, because "+c.Recount)
+		}
+	}
+	for _, c := range recounts {
+		if ast.StateOf(c.Ref.Kind) != ast.Checkpoints {
 			continue
 		}
-		marked[view] = true
-		event := loss.Event{Kind: loss.MissedChange, Count: 1, Cause: "rows may count twice, because " + c.Recount}
-		updates = append(updates, registry.MarkUpdate{
-			Origin: New(d, after).own(view).object, Update: loss.Update{Op: loss.Add, Event: event},
-		})
+		processor := c.Ref.Kind.String() + " " + string(c.Ref.Name)
+		for _, reader := range model.LossTargets(after, c.Ref) {
+			mark(reader, "rows may count twice in the state of "+processor+", because "+c.Recount)
+		}
 	}
 	return updates
 }
