@@ -87,9 +87,7 @@ type Slot interface {
 type LiveBranches interface {
 	// Instances returns the keys of the branches that are in memory. The unbranched key is nil.
 	Instances() []*batch.Key
-	// Waiting returns the keys of the branches with a timeout that a new instance would not request again.
-	Waiting() []*batch.Key
-	// Turnover returns a counter that advances whenever the result of Instances or Waiting changes.
+	// Turnover returns a counter that advances whenever the result of Instances changes.
 	Turnover() uint64
 	// Revive restores branches without waiting for input, so that their timers run. Rows keep
 	// flowing meanwhile. It may be called again after an error.

@@ -46,35 +46,13 @@ func (s *Standby) readLiveList(ctx context.Context, op part) (operator.Checkpoin
 	return list, nil
 }
 
-// A liveList is the stored list of a subtask's live branches.
-type liveList struct {
-	keys []*batch.Key
-	// waiting counts the keys that were stored twice, because they are in operator.LiveBranches.Waiting.
-	waiting  int
-	revision uint64
-}
-
-// liveBranches returns an operator's stored list. A corrupt list counts as empty.
-func (s *Standby) liveBranches(ctx context.Context, d *registry.Domain, op part) (liveList, error) {
-	stored, err := s.readLiveList(ctx, op)
+// liveBranches returns the keys in an operator's stored list. A corrupt list counts as empty.
+func (s *Standby) liveBranches(ctx context.Context, d *registry.Domain, op part) ([]*batch.Key, error) {
+	list, err := s.readLiveList(ctx, op)
 	if err != nil && !state.IsCorrupt(err) {
-		return liveList{}, err
+		return nil, err
 	}
-	list := liveList{revision: stored.Revision}
-	seen := map[string]bool{}
-	for _, key := range decodeLiveList(stored.State, d.Generation, op.KeyForm()) {
-		var text string
-		if key != nil {
-			text = key.Text
-		}
-		if seen[text] {
-			list.waiting++
-			continue
-		}
-		seen[text] = true
-		list.keys = append(list.keys, key)
-	}
-	return list, nil
+	return decodeLiveList(list.State, d.Generation, op.KeyForm()), nil
 }
 
 // encodeLiveList writes one line with the domain's generation and one line per key. The key text is
@@ -102,8 +80,7 @@ func decodeLiveList(b []byte, generation ident.Generation, form *batch.KeyForm) 
 	}
 	for line := range strings.Lines(lines) {
 		if form == nil {
-			keys = append(keys, nil)
-			continue
+			return []*batch.Key{nil}
 		}
 		text, fields, _ := strings.Cut(line, "\t")
 		packed, err := base64.RawStdEncoding.DecodeString(fields)

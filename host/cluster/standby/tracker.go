@@ -37,15 +37,12 @@ const (
 //
 // The list is only a hint. A branch that it omits keeps its checkpoint and is restored by its next
 // row, so no acknowledgement waits for the list and failed writes are simply retried.
-//
-// The list also shows which branches wait for a timeout, so that the next run can report their loss.
 type Tracker struct {
 	standby    *Standby
 	primary    *replica.Primary
 	ref        ident.Ref
 	subtask    ident.Subtask
 	live       operator.LiveBranches
-	markLost   MarkLostTimeouts
 	generation ident.Generation
 	warning    atomic.Pointer[string]
 	revived    atomic.Bool // until it is set, the stored list is more complete than live
@@ -58,18 +55,12 @@ type Tracker struct {
 	average, slowest time.Duration // CPU time per restore in the last sample
 }
 
-// MarkLostTimeouts durably records that so many branches have lost their timeouts with an earlier run of their
-// operator. A repeated call for the same loss has the same id.
-type MarkLostTimeouts func(ctx context.Context, branches int, id uint64) error
-
-// Track returns a Tracker for a subtask in a shard that this node owns. markLost may be nil.
-func (s *Standby) Track(
-	d *registry.Domain, task ident.Task, live operator.LiveBranches, markLost MarkLostTimeouts,
-) *Tracker {
+// Track returns a Tracker for a subtask in a shard that this node owns.
+func (s *Standby) Track(d *registry.Domain, task ident.Task, live operator.LiveBranches) *Tracker {
 	return &Tracker{
 		standby: s, primary: s.Primary(d, d.ShardOfTask(task)), ref: task.Ref, subtask: task.Subtask, live: live,
-		markLost: markLost, generation: d.Generation,
-		lock: make(chan struct{}, 1), sampleDue: osclock.After(0),
+		generation: d.Generation,
+		lock:       make(chan struct{}, 1), sampleDue: osclock.After(0),
 	}
 }
 
@@ -107,7 +98,7 @@ func (t *Tracker) Flush(ctx context.Context) {
 // before Run. The list then applies even if the subtask moves before it has revived them.
 func (t *Tracker) Seed(ctx context.Context, keys []*batch.Key) {
 	if _, op := t.committed(); op != nil && t.primary.Replicas() > 0 {
-		_ = t.write(ctx, op, keys, nil) // the list is only a hint
+		_ = t.write(ctx, op, keys) // the list is only a hint
 	}
 }
 
@@ -116,18 +107,11 @@ func (t *Tracker) revive(ctx context.Context) error {
 	if op == nil || t.primary.Replicas() == 0 { // the list is not maintained without replicas
 		return nil
 	}
-	list, err := t.standby.liveBranches(ctx, d, part{op, t.subtask})
-	if len(list.keys) == 0 {
+	keys, err := t.standby.liveBranches(ctx, d, part{op, t.subtask})
+	if len(keys) == 0 {
 		return err
 	}
-	if err := t.live.Revive(ctx, list.keys); err != nil {
-		return err
-	}
-	isOwnList := t.revived.Load()
-	if list.waiting == 0 || t.markLost == nil || isOwnList {
-		return nil
-	}
-	return t.markLost(ctx, list.waiting, list.revision)
+	return t.live.Revive(ctx, keys)
 }
 
 // update writes the list if it has changed. With sampling, it also takes a sample if one is due.
@@ -144,7 +128,7 @@ func (t *Tracker) update(ctx context.Context, sampling bool) (branches int) {
 		return t.branches
 	}
 	d, op := t.committed()
-	if op != nil && changed && t.write(ctx, op, t.live.Instances(), t.live.Waiting()) == nil {
+	if op != nil && changed && t.write(ctx, op, t.live.Instances()) == nil {
 		t.written = turnover
 	}
 	if op != nil && due {
@@ -173,15 +157,12 @@ func (t *Tracker) committed() (*registry.Domain, operator.Recoverable) {
 	return nil, nil
 }
 
-func (t *Tracker) write(ctx context.Context, op operator.Recoverable, keys, waiting []*batch.Key) error {
+func (t *Tracker) write(ctx context.Context, op operator.Recoverable, keys []*batch.Key) error {
 	t.branches, t.sample = len(keys), slices.Clone(keys[:min(len(keys), sampleBranches)])
 	old, err := t.standby.readLiveList(ctx, part{op, t.subtask})
 	// If ctx has ended, keys may lack branches that were closed by the shutdown. They must stay listed.
 	if err = cmp.Or(err, ctx.Err()); err != nil {
 		return err
-	}
-	if t.standby.state.Load().Upgraded() { // earlier releases would validate those branches twice
-		keys = slices.Concat(keys, waiting)
 	}
 	list := operator.Checkpoint{State: encodeLiveList(t.generation, keys), Revision: old.Revision + 1}
 	return await(ctx, func(done func(error)) { t.primary.Put(part{op, t.subtask}.liveList(), list, 0, done) })

@@ -52,11 +52,11 @@ func (s *Standby) validateLive(
 	if d.Status != registry.Running {
 		return nil, nil
 	}
-	list, err := s.liveBranches(ctx, d, op)
+	keys, err := s.liveBranches(ctx, d, op)
 	if err != nil {
 		return nil, err
 	}
-	r, err := s.validate(ctx, d, op, list.keys, l)
+	r, err := s.validate(ctx, d, op, keys, l)
 	return r.unreadable, err
 }
 

@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"fmt"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -16,7 +15,6 @@ import (
 	"github.com/nervix-go/nervix/host/cluster/standby"
 	"github.com/nervix-go/nervix/host/kernel/batch"
 	"github.com/nervix-go/nervix/host/kernel/ident"
-	"github.com/nervix-go/nervix/host/kernel/loss"
 	"github.com/nervix-go/nervix/host/model"
 	"github.com/nervix-go/nervix/host/operator"
 	"github.com/nervix-go/nervix/host/operator/runtime"
@@ -33,6 +31,8 @@ type Operator struct {
 	env     operator.Env
 	store   *timedStore
 	tracker *standby.Tracker // nil on a node without peers
+	// timeouts is nil if no state outlives the process, or nothing can be marked.
+	timeouts *timeoutRecord
 
 	installed atomic.Pointer[revision]
 	// pausedKeys are the branches that were live at the last pause. A replacement inherits them.
@@ -74,6 +74,9 @@ func (b *Backend) New(plan *model.WASM, s runtime.Setup, env operator.Env) (*Ope
 	if err != nil {
 		return nil, err
 	}
+	if s.Losses != nil && !b.node.Transient {
+		o.timeouts = &timeoutRecord{op: o, losses: s.Losses, lock: make(chan struct{}, 1)}
+	}
 	o.inherit(env.Predecessor, plan)
 	for _, old := range env.Rescaled {
 		o.inherit(old, plan)
@@ -83,41 +86,18 @@ func (b *Backend) New(plan *model.WASM, s runtime.Setup, env operator.Env) (*Ope
 	o.installed.Store(&revision{plan, d.Lifetimes(ref.Name)})
 	context.AfterFunc(env.Context, env.Clock.Notify(o.Recheck))
 	if b.node.Standby != nil {
-		// A live change hands the timeouts over, or warns of their loss.
-		var markLost standby.MarkLostTimeouts
-		if s.Losses != nil && env.Predecessor == nil && len(env.Rescaled) == 0 {
-			markLost = lostTimeoutsMarker(s.Losses, ref)
-		}
-		o.tracker = b.node.Standby.Track(d, ident.Task{Ref: ref, Subtask: env.Subtask}, o.Processor, markLost)
+		o.tracker = b.node.Standby.Track(d, ident.Task{Ref: ref, Subtask: env.Subtask}, o.Processor)
 	}
 	return o, nil
-}
-
-// lostTimeoutsMarker returns a function that marks the views and emitters downstream of a processor.
-func lostTimeoutsMarker(losses runtime.LossRecorder, processor ident.Ref) standby.MarkLostTimeouts {
-	return func(ctx context.Context, branches int, id uint64) error {
-		cause := fmt.Sprintf("a failover, move or restart has lost pending timeouts of its guests (branches: %d)",
-			branches)
-		update := loss.Update{
-			Op: loss.Add, Event: loss.Event{Kind: loss.MissedChange, Count: 1, Cause: cause}, IDs: []uint64{id},
-		}
-		durable := make(chan struct{})
-		if !losses.Record(processor, update, func() { close(durable) }) {
-			return nil
-		}
-		select {
-		case <-durable:
-			return nil
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		}
-	}
 }
 
 // inherit takes over those live branches of a replaced operator that belong to o's subtask, and their
 // guests that wait for timeouts.
 func (o *Operator) inherit(from operator.Stateful, plan *model.WASM) {
 	old, ok := from.(*Operator)
+	if ok && o.timeouts != nil && old.timeouts.checked.Load() {
+		o.timeouts.checked.Store(true)
+	}
 	if !ok || !old.installed.Load().plan.Branch.SameStoredKeys(plan.Branch) {
 		return
 	}
@@ -201,9 +181,12 @@ func (o *Operator) RetentionHints() (drain, timer string) {
 }
 
 // Snapshot implements operator.Stateful. Guest state is checkpointed after every callback, so only
-// the list of live branches remains to be stored.
+// the list of live branches and the timeoutRecord remain to be stored.
 func (o *Operator) Snapshot(ctx context.Context) {
 	o.seed(ctx)
+	if o.timeouts != nil {
+		_ = o.timeouts.update(ctx) // no checkpoint depends on it
+	}
 	if o.tracker != nil {
 		o.tracker.Flush(ctx)
 	}
@@ -211,6 +194,11 @@ func (o *Operator) Snapshot(ctx context.Context) {
 
 // Restore implements operator.Stateful. A branch that is not restored here is restored by its next row.
 func (o *Operator) Restore(ctx, intake context.Context) {
+	var recording sync.WaitGroup
+	defer recording.Wait()
+	if o.timeouts != nil {
+		recording.Go(func() { o.timeouts.run(ctx) })
+	}
 	o.seed(ctx)
 	if len(o.inherited) > 0 {
 		retry(intake, func(ctx context.Context) error { return o.Revive(ctx, o.inherited) })

@@ -64,6 +64,7 @@ func errEvicted(ref ident.Ref) error {
 // advance steps the machine and performs its effects until one is asynchronous or the work is done.
 func (s *state) advance(l *lanes.Lane, e event) {
 	for more := true; more; {
+		s.markFailedTimeout(e)
 		e, more = s.perform(l, s.m.step(e))
 	}
 	if s.turn.finished {

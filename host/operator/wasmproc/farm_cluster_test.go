@@ -196,12 +196,19 @@ func TestGuestsGoOnWithoutTheirOwner(t *testing.T) {
 
 func TestLostTimeoutsMarkTheEmitter(t *testing.T) {
 	const mark = "...1 missed change...WASM PROCESSOR watch: a failover, move or restart has lost pending timeouts " +
-		"of its guests (branches: 2)..."
+		"of its guests..."
 	failOver := func(f *clusterFarm) { f.loseOwner("") }
 	rename := func(f *clusterFarm) { f.do("ALTER RELAY alarms RENAME TO alerts") }
 	wait := func(f *clusterFarm) { f.pass(15 * time.Second) }
 	restart := func(f *clusterFarm) { f.restart() }
 	stopAndStart := func(f *clusterFarm) { f.do("STOP"); f.do("START") }
+	acknowledge := func(f *clusterFarm) { f.do("ACKNOWLEDGE EMITTER sink") }
+	dropReplica := func(f *clusterFarm) { f.assign(1, 0) }
+	leaveCluster := func(f *clusterFarm) {
+		f.join = func(c *engine.Config) { c.CommitMarks = f.commitMarks }
+		f.restart()
+		f.add("a.wait")
+	}
 	type steps = []func(*clusterFarm)
 	for name, c := range map[string]struct {
 		rows   string
@@ -211,6 +218,10 @@ func TestLostTimeoutsMarkTheEmitter(t *testing.T) {
 		"failover":              {"a.wait b.wait c", steps{failOver}, true},
 		"restart":               {"a.wait b.wait c", steps{restart}, true},
 		"rename, then failover": {"a.wait b.wait", steps{rename, failOver}, true},
+		"no replica":            {"a.wait", steps{dropReplica, restart}, true},
+		"single node":           {"", steps{leaveCluster, restart}, true},
+		"single node, expired":  {"", steps{leaveCluster, wait, restart}, false},
+		"second restart":        {"a.wait", steps{restart, acknowledge, restart}, false},
 		"rename":                {"a.wait", steps{rename}, false},
 		"STOP, which warns":     {"a.wait", steps{stopAndStart}, false},
 		"no timeout":            {"a", steps{failOver}, false},
@@ -220,7 +231,6 @@ func TestLostTimeoutsMarkTheEmitter(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			onClusterFarm(t, func(f *clusterFarm) {
-				f.commit(&registry.RaiseVersion{Version: registry.CurrentVersion})
 				f.assign(1, 0, 2)
 				for row := range strings.FieldsSeq(c.rows) {
 					f.add(row)

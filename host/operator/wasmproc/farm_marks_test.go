@@ -55,3 +55,28 @@ func TestEvictionBeforeATimeoutMarksTheEmitter(t *testing.T) {
 		})
 	}
 }
+
+func TestFailedTimeoutMarksTheEmitter(t *testing.T) {
+	for name, c := range map[string]struct {
+		row, policy string
+		marked      bool
+	}{
+		"a trap":             {"trapping.wait", "LOG", true},
+		"an error":           {"failing.wait", "LOG", true},
+		"no failure":         {"a.wait", "LOG", false},
+		"IGNORE":             {"trapping.wait", "IGNORE", false},
+		"its row is retried": {"trapping.linger", "LOG", false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onClusterFarm(t, func(f *clusterFarm) {
+				f.add(c.row)
+				f.pass(15 * time.Second)
+				f.is("calls", f.calls(), "...on_timeout...")
+				text := f.do("DESCRIBE EMITTER sink").Text
+				if strings.Contains(text, "a guest failed in a timeout") != c.marked {
+					t.Errorf("want marked to be %v, got\n%s", c.marked, text)
+				}
+			}, "ON GLOBAL ERROR LOG", "ON GLOBAL ERROR "+c.policy)
+		})
+	}
+}

@@ -169,6 +169,12 @@ func (f *farm) script() script {
 		if strings.Contains(g.key(), "ticking") {
 			g.after(int64(10 * time.Second))
 		}
+		if strings.Contains(g.key(), "trapping") {
+			g.trap("unreachable executed")
+		}
+		if strings.Contains(g.key(), "failing") {
+			return -1
+		}
 		return 0
 	}
 	s.flush = func(g *guest) int32 {

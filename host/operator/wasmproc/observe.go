@@ -34,8 +34,6 @@ func (s Stage) String() string {
 type metrics struct {
 	generation, instance, callbacks, fuel, memory, held, committed, latest, replicas atomic.Uint64
 	stage                                                                            atomic.Uint32
-	// waiting is set while the branch has an awaitedTimeout.
-	waiting atomic.Bool
 }
 
 func put(a *atomic.Uint64, v uint64) {

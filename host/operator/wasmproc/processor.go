@@ -84,7 +84,9 @@ type Processor struct {
 	unsaved struct{ authority, snapshot, persistence, replication atomic.Uint64 }
 
 	instances, made, lost, recycled atomic.Uint64
-	waitingChanges                  atomic.Uint64 // of metrics.waiting, in all branches
+
+	awaiting       atomic.Int64  // branches with an awaitedTimeout
+	awaitedChanged chan struct{} // see AwaitedChanged
 
 	errors reporter
 	live   branchSet
@@ -129,6 +131,7 @@ func New(c Config) (*Processor, error) {
 	p.live.set = make(map[string]*state)
 	p.mu.detached = make(map[string]detachedGuest)
 	p.turn = make(chan struct{}, 1)
+	p.awaitedChanged = make(chan struct{}, 1)
 	nc := runtime.Config{Now: c.Now}
 	if c.Plan.Branch != nil {
 		nc.TTL, nc.MaxInstances = c.Plan.Branch.TTL, c.Plan.Branch.InstancesOf(c.Subtask)

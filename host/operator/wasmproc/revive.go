@@ -26,23 +26,8 @@ func (p *Processor) Instances() []*batch.Key {
 	return keys
 }
 
-// Waiting implements operator.LiveBranches; see awaitedTimeout.
-func (p *Processor) Waiting() (keys []*batch.Key) {
-	p.live.mu.Lock()
-	defer p.live.mu.Unlock()
-	for _, s := range p.live.set {
-		if s.metrics.waiting.Load() {
-			keys = append(keys, s.b.Key)
-		}
-	}
-	return keys
-}
-
-// Turnover implements operator.LiveBranches. It counts instances created, instances closed, and branches
-// that have begun or ceased to wait.
-func (p *Processor) Turnover() uint64 {
-	return 2*p.made.Load() - p.instances.Load() + p.waitingChanges.Load()
-}
+// Turnover implements operator.LiveBranches. It counts instances created plus instances closed.
+func (p *Processor) Turnover() uint64 { return 2*p.made.Load() - p.instances.Load() }
 
 // Revive restores reviveAtOnce branches at a time, so that rows do not queue behind all of them.
 const (

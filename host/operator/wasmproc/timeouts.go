@@ -25,6 +25,7 @@ type timeouts struct {
 	due   bool // the earliest was reached
 
 	awaited awaitedTimeout
+	counted bool // the branch is one of Processor.awaiting
 }
 
 type deadline struct {
@@ -106,6 +107,7 @@ func (s *state) nextDue() (handle int64) {
 	t.due = false
 	s.p.timeouts.Add(-1)
 	reached := heap.Pop(&t.heap).(deadline)
+	t.awaited.pendingAtCallback = t.awaited.last.handle != 0
 	if reached == t.awaited.last {
 		t.awaited.last = deadline{}
 	}

@@ -40,6 +40,12 @@ func (s Scope) ContainsCheckpoint(key operator.StateKey) bool {
 	return s.containsIndex(key.Ref(), CheckpointSubtask(key, s.parallelism(key.Ref())))
 }
 
+// TimeoutRecordBranch replaces the fingerprint in the key of the checkpoint that shows whether the guests of a
+// subtask await timeouts. It begins like that of a list of live branches, which no release takes for a branch.
+func TimeoutRecordBranch(subtask ident.Subtask) string {
+	return "live" + subtask.String() + "/timeouts"
+}
+
 // CheckpointSubtask returns the index of the subtask that a checkpoint belongs to. That of a branch
 // follows its key group, which is the first byte of its fingerprint, so a rescale rewrites no checkpoint.
 // A list of live branches names its subtask.
