@@ -150,6 +150,14 @@ func (o *Operator) Pause(ctx context.Context, next model.Module) (resume func(),
 	return resume, nil
 }
 
+// End stores the timeoutRecord while the guests still exist, and then ends the processor.
+func (o *Operator) End(ctx context.Context, reason error) error {
+	if o.timeouts != nil {
+		o.timeouts.finish(ctx)
+	}
+	return o.Processor.End(ctx, reason)
+}
+
 // Drain implements operator.Stateful.
 func (o *Operator) Drain() bool { return o.Quiesce() }
 

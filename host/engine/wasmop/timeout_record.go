@@ -21,6 +21,8 @@ const (
 	timeoutRecordInterval = 100 * time.Millisecond
 	// timeoutRecordDeadline bounds one update, which may wait for a replica or the leader.
 	timeoutRecordDeadline = 5 * time.Second
+	// lastTimeoutRecordDeadline bounds the update that a stop waits for.
+	lastTimeoutRecordDeadline = time.Second
 )
 
 // A timeoutRecord stores whether any guest of a subtask awaits a timeout, so that the next run can mark the loss.
@@ -30,7 +32,7 @@ const (
 // marks the views and emitters downstream before it overwrites the record. STOP ends the generation and warns
 // instead.
 //
-// No acknowledgement waits for the record, so it can lag by timeoutRecordInterval and one write.
+// No acknowledgement waits for the record, so a crash can lose the changes of one timeoutRecordInterval.
 type timeoutRecord struct {
 	op     *Operator
 	losses runtime.LossRecorder
@@ -42,17 +44,25 @@ type timeoutRecord struct {
 
 // run keeps the record current until ctx ends.
 func (r *timeoutRecord) run(ctx context.Context) {
-	for {
-		retry(ctx, r.update)
-		if osclock.Wait(ctx, timeoutRecordInterval) != nil {
-			return
-		}
+	retry(ctx, r.update)
+	for range osclock.Ticks(ctx, timeoutRecordInterval) {
 		select {
 		case <-r.op.AwaitedChanged():
+			retry(ctx, r.update)
 		case <-ctx.Done():
 			return
 		}
 	}
+}
+
+// finish makes a last attempt to update the record, unless that would first have to mark a loss.
+func (r *timeoutRecord) finish(ctx context.Context) {
+	if !r.checked.Load() {
+		return
+	}
+	ctx, cancel := osclock.WithTimeout(ctx, lastTimeoutRecordDeadline)
+	defer cancel()
+	_ = r.update(ctx) // a failure acts like a crash
 }
 
 // update writes the record if it has changed. It leaves that of an ended processor to the next run.

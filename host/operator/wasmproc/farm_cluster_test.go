@@ -209,6 +209,13 @@ func TestLostTimeoutsMarkTheEmitter(t *testing.T) {
 		f.restart()
 		f.add("a.wait")
 	}
+	restartAtOnce := func(f *clusterFarm) { // before the periodic update of the record
+		f.add("a.wait")
+		f.pass(10*time.Second + 20*time.Millisecond)
+		f.add("b.wait")
+		f.pass(20 * time.Millisecond)
+		f.restart()
+	}
 	type steps = []func(*clusterFarm)
 	for name, c := range map[string]struct {
 		rows   string
@@ -221,6 +228,7 @@ func TestLostTimeoutsMarkTheEmitter(t *testing.T) {
 		"no replica":            {"a.wait", steps{dropReplica, restart}, true},
 		"single node":           {"", steps{leaveCluster, restart}, true},
 		"single node, expired":  {"", steps{leaveCluster, wait, restart}, false},
+		"restart at once":       {"", steps{restartAtOnce}, true},
 		"second restart":        {"a.wait", steps{restart, acknowledge, restart}, false},
 		"rename":                {"a.wait", steps{rename}, false},
 		"STOP, which warns":     {"a.wait", steps{stopAndStart}, false},
