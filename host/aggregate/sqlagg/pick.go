@@ -73,7 +73,8 @@ func extreme(which end, nulls nullRule) func(*Aggregate) error {
 			a.breakTies(a.mode != Weighted && !a.Distinct)
 		}
 		err := a.pick(nulls)
-		if t := a.argTypes[0]; len(a.Args) == 1 && len(a.Parameters) == 0 && t.IsScalar() && t.Has(types.String, types.Bytes) {
+		isText := a.argTypes[0].IsScalar() && a.argTypes[0].Has(types.String, types.Bytes)
+		if isText && len(a.Args) == 1 && len(a.Parameters) == 0 {
 			a.picksText = true
 			a.result = (*Accumulator).appendExtremeText
 		}
