@@ -3,13 +3,11 @@
 package ast
 
 import (
-	"reflect"
 	"slices"
 	"strings"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/ident"
-	"github.com/nervix-go/nervix/host/kernel/types"
 )
 
 // SQLReservedWords must be quoted to name a column or table in a query.
@@ -31,29 +29,6 @@ func (t SQLText) At(span fault.Span) string {
 		return ""
 	}
 	return t.Value[start : start+span.Length]
-}
-
-// InspectSQL calls visit with a pointer to each struct in a part of a query, parents first. It skips what
-// is inside a struct for which visit returns false. root is a pointer or a slice, and may be nil.
-func InspectSQL(root any, visit func(node any) bool) { inspectSQL(reflect.ValueOf(root), visit) }
-
-func inspectSQL(v reflect.Value, visit func(node any) bool) {
-	switch v.Kind() {
-	case reflect.Pointer, reflect.Interface:
-		inspectSQL(v.Elem(), visit)
-	case reflect.Slice:
-		for i := range v.Len() {
-			inspectSQL(v.Index(i), visit)
-		}
-	case reflect.Struct:
-		node := v.Addr().Interface()
-		if _, isType := node.(*types.Type); !visit(node) || isType {
-			return
-		}
-		for i := range v.NumField() {
-			inspectSQL(v.Field(i), visit)
-		}
-	}
 }
 
 // Tables returns the operands of FROM that are a path or the name of an object, at any depth and clause
