@@ -120,6 +120,7 @@ func SetDescriptor(def ast.Definition, terms string) (err error) {
 	isSQL := strings.HasPrefix(terms, sqlPrefix)
 	if client, ok := def.(*ast.CreateClient); ok {
 		client.Descriptor, err = descriptor.FromStored(terms)
+		dropReleasedRules(client, terms)
 	} else if c := ast.ProtobufOf(def); c != nil {
 		err = restoreProtobuf(c, terms)
 	} else if w, ok := def.(*ast.CreateWASM); ok && !isSQL {

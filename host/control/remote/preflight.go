@@ -23,13 +23,10 @@ import (
 // on the leader, so that the definitions can still be fixed.
 var (
 	checkRPC      = rpc[checkRequest, []checkError]{"check", (*Node).check}
-	connectorsRPC = rpc[ident.Domain, planner.Connectors]{"connectors",
-		func(n *Node, _ context.Context, d ident.Domain) (planner.Connectors, error) {
-			return n.cfg.Control.Connectors(d), nil
-		}}
-	sourcesRPC = rpc[infer.Query, sourcesReply]{"sources", (*Node).describeSource}
-	feedsRPC   = rpc[feedsRequest, [][]int]{"feeds", (*Node).feeds}
-	moduleRPC  = rpc[moduleRequest, nothing]{"module", func(n *Node, ctx context.Context, m moduleRequest) (nothing, error) {
+	connectorsRPC = rpc[ident.Domain, map[string]installedConnector]{"connectors", (*Node).installedConnectors}
+	sourcesRPC    = rpc[infer.Query, sourcesReply]{"sources", (*Node).describeSource}
+	feedsRPC      = rpc[feedsRequest, [][]int]{"feeds", (*Node).feeds}
+	moduleRPC     = rpc[moduleRequest, nothing]{"module", func(n *Node, ctx context.Context, m moduleRequest) (nothing, error) {
 		if err := n.control.Agent.Applied(ctx, m.Revision); err != nil {
 			return nothing{}, err
 		}
@@ -52,6 +49,20 @@ func (t *term) Prepare(ctx context.Context, m control.ModuleBinding) error {
 	return err
 }
 
+// installedConnector is a descriptor with the field that its JSON omits, so that no connector can claim it.
+type installedConnector struct {
+	descriptor.Descriptor
+	Builtin bool `json:"builtin,omitempty"`
+}
+
+func (n *Node) installedConnectors(_ context.Context, domain ident.Domain) (map[string]installedConnector, error) {
+	installed := map[string]installedConnector{}
+	for kind, d := range n.cfg.Control.Connectors(domain) {
+		installed[kind] = installedConnector{*d, d.Builtin}
+	}
+	return installed, nil
+}
+
 // connectors returns the connectors of all live nodes. If descriptors differ, the owner's wins, and
 // then that of the lowest node ID.
 func (n *Node) connectors(domain ident.Domain) planner.Connectors {
@@ -60,9 +71,10 @@ func (n *Node) connectors(domain ident.Domain) planner.Connectors {
 	for _, id := range slices.Sorted(maps.Keys(s.Nodes)) {
 		if up := func() bool { return id == n.self || n.cfg.Liveness.Health(id).Up }; up() {
 			its, _ := connectorsRPC.call(n.ctx, n, id, domain, up) // an unreachable node contributes none
-			for kind, d := range its {
+			for kind, c := range its {
 				if all[kind] == nil || id == owner {
-					all[kind] = d
+					c.Descriptor.Builtin = c.Builtin
+					all[kind] = &c.Descriptor
 				}
 			}
 		}
