@@ -81,22 +81,17 @@ func TestDomainGoesWhereItsCommandMayRun(t *testing.T) {
 
 // The descriptor of a new client comes from the owner of its domain, which may not be the leader.
 func TestClusterStoresNoTraitsOfABundledConnector(t *testing.T) {
-	c := nodes.StartCluster(t, 2, nodes.Options{Root: t.TempDir()})
+	c := nodes.StartCluster(t, 3, nodes.Options{Root: t.TempDir()})
 	s := c.Nodes[0].Dial()
-	owners := map[string]bool{}
-	for _, domain := range []string{"a", "b"} {
-		s.CreateDomain(domain)
-		do(s, "CREATE SCHEMA s (n I64)", "CREATE RELAY r SCHEMA s UNBRANCHED", "START",
-			"CREATE CLIENT pg TYPE POSTGRES CONFIG {'addr' = 'postgres://127.0.0.1:1/unused?sslmode=disable'}")
-		var relay struct{ Owner string }
-		s.Describe("RELAY r", &relay)
-		owners[relay.Owner] = true
-
-		listed := s.Do("LIST CLIENTS WITH DEFINITIONS FORMAT JSON").Data
-		nodes.Contains(t, listed, `"kind":"postgres"`)
-		if strings.Contains(listed, `"traits"`) {
-			t.Errorf("the client in %s would keep the traits of this version after an upgrade: %.300s", domain, listed)
-		}
+	s.CreateDomain("d")
+	do(s, "CREATE SCHEMA s (n I64)", "CREATE RELAY r SCHEMA s UNBRANCHED", "START")
+	for _, owner := range []string{"n2", "n1"} {
+		do(s, "RELOCATE RELAY r ONTO NODE "+owner+" IGNORE PREFERENCES",
+			"CREATE CLIENT on_"+owner+" TYPE POSTGRES CONFIG {'addr' = 'postgres://127.0.0.1:1/unused?sslmode=disable'}")
 	}
-	nodes.Equal(t, len(owners), 2)
+	listed := s.Do("LIST CLIENTS WITH DEFINITIONS").Data
+	nodes.Equal(t, strings.Count(listed, `"kind":"postgres"`), 2)
+	if strings.Contains(listed, `"traits"`) {
+		t.Errorf("a client would keep the traits of this version after an upgrade: %.300s", listed)
+	}
 }
