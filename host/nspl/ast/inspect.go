@@ -4,14 +4,13 @@ package ast
 
 import (
 	"reflect"
-	"sync"
 
 	"github.com/nervix-go/nervix/host/kernel/fault"
 	"github.com/nervix-go/nervix/host/kernel/types"
 )
 
-// InspectSQL calls visit with a pointer to each struct in a part of a query, parents first, except for
-// spans. It skips what is inside a struct for which visit returns false. root is a pointer or a slice, and
+// InspectSQL calls visit with a pointer to each struct in a part of a query, parents first. It may omit
+// spans, and skips what is inside a struct for which visit returns false. root is a pointer or a slice, and
 // may be nil.
 func InspectSQL(root any, visit func(node any) bool) { inspectSQL(reflect.ValueOf(root), visit) }
 
@@ -30,30 +29,40 @@ func inspectSQL(v reflect.Value, visit func(node any) bool) {
 		if _, isType := node.(*types.Type); !visit(node) || isType {
 			return
 		}
-		for _, i := range inspectedFields(v.Type()) {
+		indexes, known := queryFields[v.Type()]
+		for _, i := range indexes {
+			inspectSQL(v.Field(i), visit)
+		}
+		for i := 0; !known && i < v.NumField(); i++ {
 			inspectSQL(v.Field(i), visit)
 		}
 	}
 }
 
-// fieldsByType caches the results of inspectedFields, since each statement is inspected several times.
-var fieldsByType sync.Map
+// queryFields has, for each struct in a query, the indexes of the fields in which InspectSQL can find
+// something. Skipping the others matters because each statement is inspected several times.
+var queryFields = fieldsWithNodes{}.add(reflect.TypeFor[Query]())
 
-// inspectedFields returns the indexes of the fields of a struct in which InspectSQL can find something.
-func inspectedFields(t reflect.Type) []int {
-	if cached, ok := fieldsByType.Load(t); ok {
-		return cached.([]int)
+type fieldsWithNodes map[reflect.Type][]int
+
+// add enters a struct and all those that it can contain.
+func (all fieldsWithNodes) add(t reflect.Type) fieldsWithNodes {
+	if _, known := all[t]; known {
+		return all
 	}
-	var indexes []int
+	all[t] = nil
 	for i := range t.NumField() {
 		field := t.Field(i).Type
 		for field.Kind() == reflect.Pointer || field.Kind() == reflect.Slice {
 			field = field.Elem()
 		}
-		if field.Kind() == reflect.Interface || field.Kind() == reflect.Struct && field != reflect.TypeFor[fault.Span]() {
-			indexes = append(indexes, i)
+		isNode := field.Kind() == reflect.Struct && field != reflect.TypeFor[fault.Span]()
+		if isNode {
+			all.add(field)
+		}
+		if isNode || field.Kind() == reflect.Interface {
+			all[t] = append(all[t], i)
 		}
 	}
-	fieldsByType.Store(t, indexes)
-	return indexes
+	return all
 }
