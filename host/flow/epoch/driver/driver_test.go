@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/host/flow/epoch"
 	"github.com/nervix-go/nervix/host/kernel/ident"
 )
@@ -292,4 +293,44 @@ func TestGroupGainsAndLosesAMemberInPlace(t *testing.T) {
 			t.Error("the service must have a record of a, and none of b")
 		}
 	})
+}
+
+// The new coordinator opens its epoch before the shard has reported to it.
+func TestThrottleOutlastsAChangeOfItsGroup(t *testing.T) {
+	kinds := map[string]func(epoch.GroupID, ...ident.Name) *epoch.Group{"new": groupOf, "successor": writers}
+	for name, group := range kinds {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, map[string]epoch.Record{}, func(w *world) {
+				want := map[ident.Name]epoch.Delay{"a": {Reason: "a sink", Blocked: true}}
+				check := func(when string, id epoch.GroupID) {
+					w.service.locked(func() {
+						got := w.service.groups[id].Update(osclock.Mono()).State.Throttled
+						if !maps.Equal(got, want) {
+							t.Errorf("%s: throttled %v, want %v", when, got, want)
+						}
+					})
+				}
+				ports := []*Port{w.tables["a"].Port, w.tables["b"].Port}
+				w.configure(group(1, "a", "b"))
+				w.shard.Throttle(maps.Clone(want))
+				time.Sleep(time.Second)
+
+				w.service.Configure([]*epoch.Group{group(2, "a", "b")})
+				check("the service changes first", 2)
+				w.shard.Configure([]*epoch.Group{group(2, "a", "b")}, ports)
+				time.Sleep(time.Second)
+
+				w.shard.Configure([]*epoch.Group{group(3, "a", "b")}, ports)
+				time.Sleep(time.Second)
+				check("the shard changes first", 2)
+				w.configure(group(3, "a", "b"))
+				check("both have changed", 3)
+
+				want = nil
+				w.shard.Throttle(nil)
+				time.Sleep(time.Second)
+				check("the sink is back", 3)
+			})
+		})
+	}
 }

@@ -38,6 +38,8 @@ type Service struct {
 	records *recordTable
 	// previousWriters is the retired coordinator of the group with the write log, until its successor starts.
 	previousWriters *coordinated
+	// previousThrottled has the gates that the retired coordinators had throttled, until the new ones start.
+	previousThrottled map[ident.Name]epoch.Delay
 	// inRegion is from the last Configure.
 	inRegion []epoch.GroupID
 	// uncertain counts the writes in flight that belong to no running coordinator.
@@ -154,6 +156,9 @@ func (s *Service) retireLocked(g *coordinated) {
 		s.uncertain++
 	}
 	delete(s.groups, g.group.ID)
+	for gate, cause := range g.Throttled() {
+		put(&s.previousThrottled, gate, cause)
+	}
 	if g == s.writers {
 		s.writers, s.previousWriters = nil, g
 	} else {
@@ -187,7 +192,7 @@ func (s *Service) startLocked() {
 	if s.previousWriters != nil { // it has no successor
 		s.records.replaceGroup(s.previousWriters.group, &epoch.Group{})
 	}
-	s.wanted, s.previousWriters = nil, nil
+	s.wanted, s.previousWriters, s.previousThrottled = nil, nil, nil
 	s.notifyLocked()
 
 	if dropped := s.records.collect(commons); len(dropped) > 0 {
@@ -207,6 +212,7 @@ func (s *Service) startGroupLocked(group *epoch.Group) {
 		g.Coordinator = epoch.NewCoordinator(group, records, rand.Uint64()>>1)
 		s.records.replaceGroup(&epoch.Group{}, group)
 	}
+	g.InheritThrottled(s.previousThrottled)
 
 	s.groups[group.ID] = g
 	if group.WriteLog != "" {
