@@ -3,6 +3,7 @@
 package sqlagg
 
 import (
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -342,6 +343,23 @@ func TestExtremesOfLongTexts(t *testing.T) {
 				acc.Update(items[want.winner], -1)
 				require.Equal(t, strings.Replace(result(t, acc), prefix, "", 1), want.without)
 			}
+		}
+	}
+}
+
+func TestExtremesOfLongBytes(t *testing.T) {
+	prefix := strings.Repeat("x", sortKeyBytes)
+	var values []string
+	for suffix := range strings.FieldsSeq("f c i a h j b e g d") {
+		values = append(values, `"`+base64.StdEncoding.EncodeToString([]byte(prefix+suffix))+`"`)
+	}
+	blob := types.Of(types.Bytes)
+	column := parseColumn(t, blob, "["+strings.Join(values, ",")+"]")
+	for function, suffix := range map[string]string{"min": "a", "max": "j"} {
+		for _, mode := range []Mode{Growing, Sliding, Arriving, Weighted} {
+			a := bind(t, Call{Function: function, Args: []int{0}}, blob, mode)
+			got := result(t, accumulate(a, itemsOf(a, column, column)))
+			require.Equal(t, strings.Replace(got, prefix, "", 1), `"`+suffix+`"`)
 		}
 	}
 }
