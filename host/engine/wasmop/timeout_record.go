@@ -5,7 +5,6 @@ package wasmop
 import (
 	"bytes"
 	"context"
-	"strconv"
 	"sync/atomic"
 	"time"
 
@@ -28,9 +27,8 @@ const (
 // A timeoutRecord stores whether any guest of a subtask awaits a timeout, so that the next run can mark the loss.
 //
 // It is a checkpoint beside those of the branches, and so is replicated and deleted with them. It holds the
-// domain's generation while a guest waits, and is otherwise empty. A run that finds its own generation there
-// marks the views and emitters downstream before it overwrites the record. STOP ends the generation and warns
-// instead.
+// byte 1 while a guest waits, and is otherwise empty. A run that begins with such a record marks the views
+// and emitters downstream before it overwrites it.
 //
 // No acknowledgement waits for the record, so a crash can lose the changes of one timeoutRecordInterval.
 type timeoutRecord struct {
@@ -83,8 +81,7 @@ func (r *timeoutRecord) update(ctx context.Context) error {
 	if err != nil && !state.IsCorrupt(err) { // a corrupt record counts as empty
 		return err
 	}
-	generation := strconv.AppendUint(nil, uint64(env.Domain.Generation), 10)
-	if !r.checked.Load() && bytes.Equal(stored.State, generation) {
+	if !r.checked.Load() && len(stored.State) > 0 {
 		if err := r.markLoss(ctx, stored.Revision); err != nil {
 			return err
 		}
@@ -94,7 +91,7 @@ func (r *timeoutRecord) update(ctx context.Context) error {
 	var next []byte
 	awaits, ended := r.op.AwaitsTimeouts()
 	if awaits {
-		next = generation
+		next = []byte{1}
 	}
 	if ended || env.Failed() != nil || bytes.Equal(stored.State, next) {
 		return nil
@@ -104,7 +101,7 @@ func (r *timeoutRecord) update(ctx context.Context) error {
 
 // markLoss returns once the marks are durable. Calls with the same id count as one loss.
 func (r *timeoutRecord) markLoss(ctx context.Context, id uint64) error {
-	const cause = "a failover, move or restart has lost pending timeouts of its guests"
+	const cause = "a stop, restart, move or failover has lost pending timeouts of its guests"
 	update := loss.Update{
 		Op: loss.Add, Event: loss.Event{Kind: loss.MissedChange, Count: 1, Cause: cause}, IDs: []uint64{id},
 	}

@@ -195,8 +195,8 @@ func TestGuestsGoOnWithoutTheirOwner(t *testing.T) {
 }
 
 func TestLostTimeoutsMarkTheEmitter(t *testing.T) {
-	const mark = "...1 missed change...WASM PROCESSOR watch: a failover, move or restart has lost pending timeouts " +
-		"of its guests..."
+	const mark = "...1 missed change...WASM PROCESSOR watch: a stop, restart, move or failover has lost pending " +
+		"timeouts of its guests..."
 	failOver := func(f *clusterFarm) { f.loseOwner("") }
 	rename := func(f *clusterFarm) { f.do("ALTER RELAY alarms RENAME TO alerts") }
 	wait := func(f *clusterFarm) { f.pass(15 * time.Second) }
@@ -222,20 +222,22 @@ func TestLostTimeoutsMarkTheEmitter(t *testing.T) {
 		steps  steps
 		marked bool
 	}{
-		"failover":              {"a.wait b.wait c", steps{failOver}, true},
-		"restart":               {"a.wait b.wait c", steps{restart}, true},
-		"rename, then failover": {"a.wait b.wait", steps{rename, failOver}, true},
-		"no replica":            {"a.wait", steps{dropReplica, restart}, true},
-		"single node":           {"", steps{leaveCluster, restart}, true},
-		"single node, expired":  {"", steps{leaveCluster, wait, restart}, false},
-		"restart at once":       {"", steps{restartAtOnce}, true},
-		"second restart":        {"a.wait", steps{restart, acknowledge, restart}, false},
-		"rename":                {"a.wait", steps{rename}, false},
-		"STOP, which warns":     {"a.wait", steps{stopAndStart}, false},
-		"no timeout":            {"a", steps{failOver}, false},
-		"it has expired":        {"a.wait", steps{wait, failOver}, false},
-		"init requests one":     {"timed.wait", steps{failOver}, false},
-		"it is for a held row":  {"a.linger", steps{failOver}, false},
+		"failover":               {"a.wait b.wait c", steps{failOver}, true},
+		"restart":                {"a.wait b.wait c", steps{restart}, true},
+		"rename, then failover":  {"a.wait b.wait", steps{rename, failOver}, true},
+		"no replica":             {"a.wait", steps{dropReplica, restart}, true},
+		"single node":            {"", steps{leaveCluster, restart}, true},
+		"single node, expired":   {"", steps{leaveCluster, wait, restart}, false},
+		"restart at once":        {"", steps{restartAtOnce}, true},
+		"second restart":         {"a.wait", steps{restart, acknowledge, restart}, false},
+		"rename":                 {"a.wait", steps{rename}, false},
+		"STOP":                   {"a.wait", steps{stopAndStart}, true},
+		"restart, then STOP":     {"a.wait", steps{restart, acknowledge, stopAndStart}, false},
+		"STOP without a timeout": {"a", steps{stopAndStart}, false},
+		"no timeout":             {"a", steps{failOver}, false},
+		"it has expired":         {"a.wait", steps{wait, failOver}, false},
+		"init requests one":      {"timed.wait", steps{failOver}, false},
+		"it is for a held row":   {"a.linger", steps{failOver}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			onClusterFarm(t, func(f *clusterFarm) {
