@@ -13,24 +13,24 @@ import (
 	"github.com/nervix-go/nervix/host/registry"
 )
 
-// Recounted returns an update for each view whose result may count rows twice. after has the definitions after
-// the change.
+// Recounted returns an update for each view or emitter whose rows may count twice. after has the definitions
+// after the change.
 //
-// That is so if the view keeps its state while an NSPL ingestor delivers records to it again. A table that is
+// That is so if a view keeps its state while an NSPL ingestor delivers records to it again. A table that is
 // read again resets or corrects its views, but not the state of a WASM processor on the way to them.
 func Recounted(
 	d *registry.Domain, after catalog.Catalog, recounts []model.SourceChange,
 ) (updates []registry.MarkUpdate) {
 	isWritten := func(ingestor ident.Ref) bool { return !ast.IsGenerated(after.Find(ingestor)) }
 	marked := map[ident.Ref]bool{}
-	mark := func(view ident.Ref, cause string) {
-		if view.Kind != ident.KindView || marked[view] {
+	mark := func(ref ident.Ref, cause string) {
+		if ref.Kind != ident.KindView && ref.Kind != ident.KindEmitter || marked[ref] {
 			return
 		}
-		marked[view] = true
+		marked[ref] = true
 		event := loss.Event{Kind: loss.MissedChange, Count: 1, Cause: cause}
 		updates = append(updates, registry.MarkUpdate{
-			Origin: New(d, after).own(view).object, Update: loss.Update{Op: loss.Add, Event: event},
+			Origin: New(d, after).own(ref).object, Update: loss.Update{Op: loss.Add, Event: event},
 		})
 	}
 	for _, c := range recounts {

@@ -21,6 +21,7 @@ CREATE WASM PROCESSOR tally FROM unbranched_events USING RESOURCE guests VERSION
   MAX FUEL 100000000 MAX MEMORY 16MiB UNBRANCHED TO numbered ON MESSAGE ERROR LOG ON GLOBAL ERROR LOG;
 CREATE VIEW numbers AS SELECT n FROM numbered;
 CREATE EMITTER e FROM numbers TO FILE 'out' ENCODE JSON;
+CREATE EMITTER direct FROM numbered TO FILE 'direct' ENCODE JSON;
 START;`
 
 func TestRebuildMarksTheViewsBehindAProcessor(t *testing.T) {
@@ -42,7 +43,7 @@ func TestRebuildMarksTheViewsBehindAProcessor(t *testing.T) {
 			w.ExpectRows("out", "1 2", "n")
 			response := w.Exec("d", c.statement)
 			if !c.marked {
-				text := response + w.Exec("d", "DESCRIBE VIEW numbers")
+				text := response + w.Exec("d", "DESCRIBE VIEW numbers") + w.Exec("d", "DESCRIBE EMITTER direct")
 				if strings.Contains(text, "count rows again") || strings.Contains(text, "incomplete") {
 					t.Fatal(text)
 				}
@@ -50,7 +51,9 @@ func TestRebuildMarksTheViewsBehindAProcessor(t *testing.T) {
 			}
 			shows(t, response, "WASM PROCESSOR tally may count rows again")
 			w.ExpectRows("out", "1 2 3 4", "n")
-			shows(t, w.Exec("d", "DESCRIBE VIEW numbers"), "rows may count twice in the state of WASM PROCESSOR tally")
+			for _, reader := range []string{"VIEW numbers", "EMITTER direct"} {
+				shows(t, w.Exec("d", "DESCRIBE "+reader), "rows may count twice in the state of WASM PROCESSOR tally")
+			}
 		})
 	}
 }
