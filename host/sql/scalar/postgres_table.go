@@ -172,7 +172,14 @@ func (b *Builder) PostgresFunction(name string, args ...*plan.Expr) *plan.Expr {
 	return b.Fold(result)
 }
 
+// sequenceFunctions are evaluated by the session, and so cannot be part of an expression.
+var sequenceFunctions = []string{"nextval", "currval", "setval", "lastval"}
+
 func (b *Builder) rejectPostgresName(name string) {
+	if slices.Contains(sequenceFunctions, name) {
+		b.FailName(fault.UnknownFunction, "`"+name+"` must be the only column of a query, with PostgreSQL's arguments",
+			"call it in a statement of its own, such as SELECT nextval('s')")
+	}
 	hint := "the manual's page on that dialect lists its functions"
 	if slices.Contains(FunctionNames(), name) {
 		hint = "write duckdb." + name + "(..) for the function of DuckDB's dialect, whose result can differ"

@@ -112,6 +112,15 @@ func TestProductIsRoundedOrSaysWhatToDo(t *testing.T) {
 	nodes.Contains(t, fmt.Sprint(err), "round it or its operands")
 }
 
+func TestSequenceFunctionInAnExpressionSaysWhatToDo(t *testing.T) {
+	_, conn, _ := twoSessions(t)
+	conn.Run("CREATE SEQUENCE s")
+	for _, query := range []string{"SELECT 1, nextval('s')", "SELECT lastval() + 1"} {
+		_, err := conn.Try(query)
+		nodes.Contains(t, fmt.Sprint(err), "must be the only column of a query")
+	}
+}
+
 // The scripts cannot show this, because they ignore the trailing zeros of a numeric.
 func TestTrimScaleRemovesZeros(t *testing.T) {
 	_, conn, _ := twoSessions(t)
