@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/nervix-go/nervix/internal/soak"
 	"github.com/nervix-go/nervix/test/kit/nodes"
@@ -312,4 +313,19 @@ func TestObjectThatReturnsIsNotReadAgain(t *testing.T) {
 	m.put("in/a", rows(5, 5))
 	awaitOutput(t, p, rows(1, 5))
 	p.AwaitDescribed("INGESTOR reader", "in/a was overwritten")
+}
+
+func TestNewObjectWithTheKeyOfARemovedOneIsRead(t *testing.T) {
+	t.Parallel()
+	m, p := newMock(t), startNode(t)
+	p.Do(program(config(m.URL), reader("mock", "FOLLOW"), toFile, "START"))
+	// Some services list no ETags.
+	for i, etag := range []string{`"1"`, `"2"`, "", ""} {
+		m.mu.Lock()
+		m.objects["in/a"], m.sorted = mockObject{rows(i+1, i+1), etag, time.Unix(1e9, 0).UTC()}, nil
+		m.mu.Unlock()
+		awaitOutput(t, p, rows(1, i+1))
+		m.put("in/a", "")
+		nodes.Eventually(t, "the object is forgotten", func() bool { return !strings.Contains(p.Ingestor("reader").Text, "in/a") })
+	}
 }
