@@ -100,7 +100,10 @@ func (s *source) checkGroup(ctx context.Context, furthest map[int32]position) (i
 		}
 		marked := s.mayBeOwnCommit(committed.Metadata)
 		if !marked && committed.At >= 0 && committed.At <= last.offset {
-			repeated = append(repeated, s.partitionName(id))
+			// Other consumers commit the offset after the last row, which can precede a transaction's marker.
+			if repeats, known := s.hasRows(ctx, id, committed.At, last.offset+1); repeats || !known {
+				repeated = append(repeated, s.partitionName(id))
+			}
 			continue
 		}
 		if marked {

@@ -351,6 +351,30 @@ func TestRewoundGroupOfAStatelessPipelineIsReported(t *testing.T) {
 	w.AwaitMatch("INGESTOR feed", "has moved 1 of its offsets back")
 }
 
+func TestGroupOffsetBeforeATransactionMarkerIsNoRewind(t *testing.T) {
+	t.Parallel()
+	w := start(t, 1)
+	producer := w.connect(kgo.TransactionalID(w.group), kgo.DefaultProduceTopic(w.in))
+	nodes.NoError(t, producer.BeginTransaction())
+	nodes.NoError(t, producer.ProduceSync(t.Context(), kgo.StringRecord(`{"n":1}`)).FirstErr())
+	nodes.NoError(t, producer.EndTransaction(t.Context(), kgo.TryCommit))
+	nodes.Poll(t, "the marker is written", func() bool { return w.count(w.in) == 2 })
+	w.define(copyProgram{})
+	w.expect(rows(1, 1))
+	w.awaitLag(0)
+	w.stop("$GROUP")
+
+	var afterRow kadm.Offsets
+	afterRow.AddOffset(w.in, 0, 1, -1)
+	nodes.Poll(t, "the offset is set", func() bool { return w.admin.CommitAllOffsets(t.Context(), w.group, afterRow) == nil })
+	w.do("START")
+	w.send(2, 2, 1)
+	w.expect(rows(1, 2))
+	if strings.Contains(w.Node.Log(), "rows repeat") {
+		t.Error("the ingestor warns without a cause")
+	}
+}
+
 // Release 0.3 stored no copy of a group's offsets.
 func TestExpiredGroupWithoutCopiesIsAGap(t *testing.T) {
 	t.Parallel()
