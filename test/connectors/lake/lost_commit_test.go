@@ -150,15 +150,17 @@ func TestIcebergRollbackIsAWarning(t *testing.T) {
 	nodes.WriteFile(t, p.Node.Root+"/in", nil)
 	p.Do(program("n I64", s3Client(s, s.Password), catalogClient(proxy(t, s, passOn)), followJSON, toTable(name, "10ms")))
 
-	// Neither expiry nor the rollback of another writer's commit concerns the emitter.
-	deliver(t, p, 1)
-	deliver(t, p, 2)
+	// Neither expiry nor the rollback of another writer's commit concerns the emitter. Two snapshots expire,
+	// because the oldest remaining one still names its parent.
+	for n := range 3 {
+		deliver(t, p, 1+n)
+	}
 	python(t, `t = %s
-first, second = sorted(t.snapshots(), key=lambda s: s.sequence_number)
+*expired, last = [s.snapshot_id for s in sorted(t.snapshots(), key=lambda s: s.sequence_number)]
 t.append(numbers(9, 9))
-t.manage_snapshots().rollback_to_snapshot(second.snapshot_id).commit()
-t.refresh().maintenance.expire_snapshots().by_id(first.snapshot_id).commit()`, table)
-	deliver(t, p, 3)
+t.manage_snapshots().rollback_to_snapshot(last).commit()
+t.refresh().maintenance.expire_snapshots().by_ids(expired).commit()`, table)
+	deliver(t, p, 4)
 	if strings.Contains(p.Node.Log(), warning) {
 		t.Fatal("the emitter warns without a cause")
 	}
@@ -166,12 +168,12 @@ t.refresh().maintenance.expire_snapshots().by_id(first.snapshot_id).commit()`, t
 	undone := python(t, `t = %s
 print(t.current_snapshot().snapshot_id)
 t.manage_snapshots().rollback_to_snapshot(t.current_snapshot().parent_snapshot_id).commit()`, table)
-	deliver(t, p, 4)
+	deliver(t, p, 5)
 	p.AwaitDescribed("EMITTER writer", warning)
 
 	// The warning outlasts the sink, and its list of recent commits.
 	for n := range 8 {
-		deliver(t, p, 5+n)
+		deliver(t, p, 6+n)
 	}
 	p.Restart()
 	p.AwaitDescribed("EMITTER writer", "the last was snapshot "+undone)
@@ -180,6 +182,6 @@ t.manage_snapshots().rollback_to_snapshot(t.current_snapshot().parent_snapshot_i
 	undone = python(t, `t = %s
 print(t.current_snapshot().snapshot_id)
 t.manage_snapshots().set_current_snapshot(snapshot_id=%s).commit()`, table, undone)
-	deliver(t, p, 13)
+	deliver(t, p, 14)
 	p.AwaitDescribed("EMITTER writer", "the last was snapshot "+undone)
 }
