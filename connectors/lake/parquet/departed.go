@@ -13,6 +13,7 @@ import (
 
 	"github.com/zeebo/xxh3"
 
+	"github.com/nervix-go/nervix/connectors/s3/bucket"
 	"github.com/nervix-go/nervix/host/clock/osclock"
 	"github.com/nervix-go/nervix/plugins/sdk"
 )
@@ -31,7 +32,7 @@ func (o object) id() fileID { return xxh3.HashString128(o.name + "\x00" + o.vers
 
 // departure keeps the position of a file that is no longer listed, so that its rows are not delivered again
 // if it returns. That happens when one of several directories is unmounted for a while, for example, or when
-// an edit of the glob is undone.
+// an edit of the glob is undone. A file that is written later is new, even if it has the same name and content.
 //
 // The host stores it in the identity of a partition without a name. That partition replaces the file's own
 // once all rows of the file are acknowledged. A file that returns gets a new partition, and a row that has
@@ -101,13 +102,17 @@ func (s *scanner) keepPosition(ctx context.Context, f *progress) {
 }
 
 // resumeReturned moves a file that was just announced to the position of its departure, and reports whether
-// it has one.
+// it has one. It retires the departure of an earlier file with the same content.
 func (s *scanner) resumeReturned(ctx context.Context, f *progress) bool {
 	d, ok := s.departed[f.id()]
 	if !ok {
 		return false
 	}
 	delete(s.departed, d.File)
+	if bucket.WrittenSince(f.modified, d.Since) {
+		s.notifyAfter(ctx, d.successorOf, func(b *sdk.Batch) { b.Retire(d.number) })
+		return false
+	}
 	d.At.Number = f.number
 	f.resumeAfter(d.At)
 	p := f.partition

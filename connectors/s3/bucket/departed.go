@@ -23,7 +23,7 @@ const (
 
 // departure records that an object was read to its end and is no longer listed, so that its rows are not
 // delivered again if it returns. That happens when a versioned bucket undoes a delete, for example, or when
-// an edit of the prefix is undone.
+// an edit of the prefix is undone. A later upload is a new object, even if it has the same key and content.
 //
 // The host stores it in the identity of a partition without a name, which replaces the object's own. An
 // object that returns gets a new partition, and is finished without a download. The departure is retired
@@ -47,6 +47,23 @@ func parseDeparture(p sdk.Partition) (d departure, ok bool) {
 	_, err := binary.Decode(record, binary.LittleEndian, &d.departureRecord)
 	d.number = p.Number
 	return d, err == nil
+}
+
+// WrittenSince reports whether an object or file may have been written after a moment. Both times are in Unix
+// nanoseconds. Many services round modification times down to seconds.
+func WrittenSince(modified, moment int64) bool {
+	if modified%int64(time.Second) == 0 {
+		modified += int64(time.Second)
+	}
+	return modified > moment
+}
+
+// removeUnrelatedDeparture retires the departure with the identity of p, unless p is the object that left.
+// Without ETags, all objects with one key have the same identity.
+func (t *Tracker) removeUnrelatedDeparture(b *sdk.Batch, p *Part) {
+	if d, ok := t.departed[p.id]; ok && (p.ETag == "" || WrittenSince(p.Modified, d.Since)) {
+		t.removeDeparture(b, p.id)
+	}
 }
 
 // HasReturned reports whether p was read to its end before it left the listing. The source must then

@@ -428,9 +428,7 @@ func (t *Tracker) noteMissing(b *sdk.Batch, p *Part, overwritten bool) {
 func (t *Tracker) announce(b *sdk.Batch) {
 	for _, p := range t.queue {
 		if p.number == 0 {
-			if p.ETag == "" { // nothing shows that it has the content of the object that departed
-				t.removeDeparture(b, p.id)
-			}
+			t.removeUnrelatedDeparture(b, p)
 			t.lastNumber++
 			p.number, t.parts[p.id] = t.lastNumber, p
 			b.Announce(p.number, strings.ToValidUTF8(p.Key[:min(len(p.Key), 900)], ""), p.id[:])

@@ -168,6 +168,15 @@ func TestParquetFileThatReturnsIsNotReadAgain(t *testing.T) {
 		expect(last)
 	}
 	expect(6)
+
+	// A file that is written again is new.
+	nodes.NoError(t, os.Remove(dir+"/in/a"))
+	expect(6)
+	writeNumbers(t, dir+"/in/a", 1, 2)
+	for range 2 {
+		nodes.RunProgram(t, dir, program("n I64", fromFiles, toJSON), "--data", "state").Must(t)
+		equal(t, string(nodes.ReadFile(t, dir+"/out")), lines(1, 6)+lines(1, 2))
+	}
 }
 
 func TestRenamedParquetFileIsAGap(t *testing.T) {

@@ -329,3 +329,22 @@ func TestNewObjectWithTheKeyOfARemovedOneIsRead(t *testing.T) {
 		nodes.Eventually(t, "the object is forgotten", func() bool { return !strings.Contains(p.Ingestor("reader").Text, "in/a") })
 	}
 }
+
+func TestObjectThatIsUploadedAgainIsRead(t *testing.T) {
+	t.Parallel()
+	m, p := newMock(t), startNode(t)
+	p.Do(program(config(m.URL), reader("mock", "FOLLOW"), toFile, "START"))
+	for i := range 3 {
+		m.mu.Lock()
+		m.objects["in/a"], m.sorted = mockObject{rows(1, 1), `"1"`, time.Now().UTC().Truncate(time.Second)}, nil
+		m.mu.Unlock()
+		awaitOutput(t, p, strings.Repeat(rows(1, 1), i+1))
+		m.put("in/a", "")
+		nodes.Eventually(t, "the object is forgotten", func() bool {
+			return !strings.Contains(p.Ingestor("reader").Text, "in/a")
+		})
+		if i == 1 {
+			p.Restart()
+		}
+	}
+}
