@@ -216,38 +216,6 @@ func (c *Coordinator) updateBacklogged(now vtime.Mono) (left time.Duration) {
 	return left
 }
 
-// Throttled returns State.Throttled. The caller must not change the result.
-func (c *Coordinator) Throttled() map[ident.Name]Delay { return c.state.Throttled }
-
-// InheritThrottled throttles those of some gates that are in the group, until all its shards have reported.
-// Otherwise each change of a group would let rows into a congested relay. It must precede the first Step.
-func (c *Coordinator) InheritThrottled(gates map[ident.Name]Delay) {
-	c.state.Throttled = maps.Clone(gates)
-	maps.DeleteFunc(c.state.Throttled, func(gate ident.Name, _ Delay) bool { return !c.group.Operators.Has(gate) })
-}
-
-// updateThrottled sets State.Throttled to the union of what the shards ask for. It releases no gate while a
-// shard with members is not connected, since that may be the congested one.
-func (c *Coordinator) updateThrottled() {
-	var throttled map[ident.Name]Delay
-	isMissing := func(shard ident.Shard) bool { return c.summaries[shard].Incarnation == 0 }
-	if len(c.state.Throttled) > 0 && slices.ContainsFunc(c.shards, isMissing) {
-		throttled = maps.Clone(c.state.Throttled)
-	}
-	for _, shard := range c.recipients {
-		for gate, cause := range c.summaries[shard].Throttled {
-			if throttled == nil {
-				throttled = make(map[ident.Name]Delay)
-			}
-			throttled[gate] = throttled[gate].Or(cause)
-		}
-	}
-	if !maps.Equal(throttled, c.state.Throttled) {
-		c.state.Throttled = throttled
-		c.changed = true
-	}
-}
-
 // recover opens the epoch again if a member has restarted, or has state of a later epoch.
 func (c *Coordinator) recover(now vtime.Mono) {
 	for _, s := range c.summaries {
