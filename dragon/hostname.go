@@ -57,7 +57,13 @@ func linkHost(dir, host string) error {
 			}
 		}
 	}
-	return os.Symlink(fixedDir, filepath.Join(dir, host))
+	link := filepath.Join(dir, host)
+	err = os.Symlink(fixedDir, link)
+	if errors.Is(err, fs.ErrExist) {
+		return fmt.Errorf("%s must be a symbolic link to %s, which a copy such as scp -r does not preserve; "+
+			"if both have the same files, remove the former", link, filepath.Join(dir, fixedDir))
+	}
+	return err
 }
 
 // clearFlag empties the host name in the flag file; an empty one is not compared. A missing file is made by Dragonboat, with the name, and
