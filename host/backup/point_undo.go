@@ -209,7 +209,7 @@ func (c *stateCopy) beginTask(s *backupfmt.Section) {
 	if s.Kind.HasPositions() {
 		c.rewrite = func(key, value []byte) error {
 			return c.emit(key, state.EditPosition(value, func(p *state.Position) {
-				p.Sequence = state.RestoredSequence
+				p.Sequence = state.RestoredSequence(registry.PointBase(c.point.Point.Serial))
 				p.Tracking = upstream.SaltRecord(p.Tracking, inputSalt)
 			}))
 		}

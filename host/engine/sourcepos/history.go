@@ -39,10 +39,23 @@ const (
 // table. It is not stored, because the next reader of the table normally starts in the same process.
 type droppedHistories struct {
 	mu      sync.Mutex
-	byTable map[state.PositionKey][]connector.Partition
+	byTable map[state.PositionKey]droppedHistory
 	// beforeReset has what a table or view had read before RESET INGESTOR or START AT NOW, by the new
 	// position key of its ingestor. After a restart, recallResetHistory fills it from the store.
 	beforeReset map[state.PositionKey][]connector.Partition
+}
+
+// droppedHistory has the entries of one table, in the order of their drops.
+type droppedHistory struct {
+	entries []connector.Partition
+	// revisions has the revision that dropped the first ingestor with each entry.
+	revisions []ident.Revision
+}
+
+// after returns the entries that were added after a revision.
+func (h droppedHistory) after(revision ident.Revision) []connector.Partition {
+	first, _ := slices.BinarySearch(h.revisions, revision+1)
+	return h.entries[first:]
 }
 
 // HasHistory reports whether an ingestor reads files or objects for a table. Kafka needs no history,
@@ -52,7 +65,7 @@ func HasHistory(plan *model.Ingestor) bool {
 }
 
 // keepHistory remembers the positions of an ingestor of d before they are deleted, if it replays a table.
-func (s *Store) keepHistory(d *registry.Domain, ingestor *registry.Definition) {
+func (s *Store) keepHistory(d *registry.Domain, ingestor *registry.Definition, droppedAt ident.Revision) {
 	owner, _ := planner.StoredOwner(ingestor)
 	if owner.Kind != ident.KindView {
 		return
@@ -66,9 +79,12 @@ func (s *Store) keepHistory(d *registry.Domain, ingestor *registry.Definition) {
 	s.dropped.mu.Lock()
 	defer s.dropped.mu.Unlock()
 	if s.dropped.byTable == nil {
-		s.dropped.byTable = make(map[state.PositionKey][]connector.Partition)
+		s.dropped.byTable = make(map[state.PositionKey]droppedHistory)
 	}
-	s.dropped.byTable[table] = s.appendHistory(s.dropped.byTable[table], Key(d, def.DefName()))
+	h := s.dropped.byTable[table]
+	h.entries = s.appendHistory(h.entries, Key(d, def.DefName()))
+	h.revisions = append(h.revisions, slices.Repeat([]ident.Revision{droppedAt}, len(h.entries)-len(h.revisions))...)
+	s.dropped.byTable[table] = h
 }
 
 // isReset reports whether an ingestor of before is about to read the same source again from the start.
@@ -118,7 +134,7 @@ func (s *Store) setResetHistory(oldKey, nextKey state.PositionKey) {
 	s.dropped.mu.Lock()
 	defer s.dropped.mu.Unlock()
 	history := s.appendHistory(s.dropped.beforeReset[oldKey], oldKey)
-	ofViews := s.dropped.byTable[oldKey]
+	ofViews := s.dropped.byTable[oldKey].entries
 	history = append(history, ofViews[:min(len(ofViews), maxHistory-len(history))]...)
 	for i := range history {
 		history[i].Number = connector.Replaceable
@@ -140,9 +156,8 @@ func sourceOf(ingestor *registry.Definition) string {
 func (h *droppedHistories) forget(gone func(table state.PositionKey) bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	isGone := func(key state.PositionKey, _ []connector.Partition) bool { return gone(key) }
-	maps.DeleteFunc(h.byTable, isGone)
-	maps.DeleteFunc(h.beforeReset, isGone)
+	maps.DeleteFunc(h.byTable, func(key state.PositionKey, _ droppedHistory) bool { return gone(key) })
+	maps.DeleteFunc(h.beforeReset, func(key state.PositionKey, _ []connector.Partition) bool { return gone(key) })
 }
 
 // historyEntry is what tells the entries of a history apart.
@@ -176,13 +191,21 @@ func (s *Store) subtaskHistory(key state.PositionKey) (history []connector.Parti
 	for _, p := range append(stored, state.Partition{Identity: single.Identity, Bytes: single.Bytes}) {
 		switch {
 		case p.Instance == discardedNumber:
-			name, identity, _ := bytes.Cut(p.Identity, []byte{0})
-			history = slices.Insert(history, 0, connector.Partition{Name: string(name), Identity: identity, Position: p.Bytes})
+			history = slices.Insert(history, 0, historyPartition(p))
 		case len(p.Bytes) > 0:
-			history = append(history, connector.Partition{Name: p.Name, Identity: p.Identity, Position: p.Bytes})
+			history = append(history, historyPartition(p))
 		}
 	}
 	return history
+}
+
+// historyPartition returns a stored partition as the source has known it.
+func historyPartition(p state.Partition) connector.Partition {
+	if p.Instance == discardedNumber {
+		name, identity, _ := bytes.Cut(p.Identity, []byte{0})
+		p.Name, p.Identity = string(name), identity
+	}
+	return connector.Partition{Name: p.Name, Identity: p.Identity, Position: p.Bytes}
 }
 
 // keepDiscarded stores a position that the next write discards, unless one is stored already.
@@ -247,41 +270,71 @@ func (s *Store) HistoryBeforeReset(d *registry.Domain, task ident.Task) []connec
 func (s *Store) History(
 	d *registry.Domain, definitions catalog.Catalog, table ident.Name, replay ident.Task,
 ) []connector.Partition {
-	restored := s.isAsRestored(SubtaskKey(d, replay))
-	if !restored && s.HasRead(SubtaskKey(d, replay)) {
+	point := s.restoredFrom(SubtaskKey(d, replay))
+	if point == 0 && s.HasRead(SubtaskKey(d, replay)) {
 		return nil
 	}
 	s.dropped.mu.Lock()
-	all := slices.Clone(s.dropped.byTable[Key(d, table)])
+	all := slices.Clone(s.dropped.byTable[Key(d, table)].after(point))
 	s.dropped.mu.Unlock()
+	readers := map[ident.Name]bool{}
 	for def := range definitions.OfKind(ident.KindIngestor) {
 		if sqlparts.TableOf(definitions, def.(*ast.CreateIngestor)) == table {
-			all = s.appendHistory(all, Key(d, def.DefName()))
+			key := Key(d, def.DefName())
+			all, readers[key.Ingestor] = s.appendHistory(all, key), true
 		}
 	}
-	if !restored {
+	if point == 0 {
 		return all
 	}
-	own := map[historyEntry]bool{}
-	for _, p := range s.appendHistory(nil, Key(d, replay.Ref.Name)) {
-		own[entryOf(p)] = true
+
+	// An idle ingestor keeps the positions of files that the replay had read and discarded before the point.
+	earlier := map[historyEntry]bool{}
+	for _, p := range s.positionsAtPoint(d.Name, point) {
+		if readers[p.Key.Ingestor] {
+			earlier[entryOf(historyPartition(p.Partition()))] = true
+		}
 	}
-	return slices.DeleteFunc(all, func(p connector.Partition) bool { return own[entryOf(p)] })
+	for _, p := range s.appendHistory(nil, Key(d, replay.Ref.Name)) {
+		earlier[entryOf(p)] = true
+	}
+	return slices.DeleteFunc(all, func(p connector.Partition) bool { return earlier[entryOf(p)] })
 }
 
-// isAsRestored reports whether a subtask has positions from a restore point, and has changed none.
-func (s *Store) isAsRestored(key state.PositionKey) bool {
+// restoredFrom returns the revision of the restore point that a subtask has its positions from. It returns 0
+// if there is none, or if the subtask has changed a position.
+func (s *Store) restoredFrom(key state.PositionKey) (point ident.Revision) {
 	partitions, _ := s.store.GetPartitions(key) // an error stops the node
-	restored := false
 	for _, partition := range append(partitions, state.Partition{}) {
 		key.Instance = partition.Instance
 		p, found, _ := s.store.GetPosition(key)
-		if found && p.Sequence != state.RestoredSequence {
-			return false
+		if !found {
+			continue
 		}
-		restored = restored || found
+		point = p.RestoredFrom()
+		if point == 0 {
+			break
+		}
 	}
-	return restored
+	return point
+}
+
+// positionsAtPoint returns the positions in the restore point of a revision. It returns nil if this node
+// cannot read that point, so a replay may then report a file that it had read.
+func (s *Store) positionsAtPoint(domain ident.Domain, revision ident.Revision) []state.StoredPosition {
+	points := s.store.Points()
+	i := slices.IndexFunc(points, func(p state.PointInfo) bool {
+		return p.ID.Domain == domain && registry.PointBase(p.ID.Serial) == revision
+	})
+	if i < 0 {
+		return nil
+	}
+	point, err := s.store.OpenPoint(points[i].ID)
+	if err != nil {
+		return nil
+	}
+	defer point.Close()
+	return point.Positions()
 }
 
 // HasRead reports whether a subtask has a position, even a discarded one.

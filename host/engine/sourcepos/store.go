@@ -106,7 +106,7 @@ func (s *Store) DeleteDropped(before, now *registry.Domain) {
 		if def := now.FindStored(key.Kind, old.StoredAs()); def != nil && def.Created == old.Created {
 			continue
 		}
-		s.keepHistory(before, old)
+		s.keepHistory(before, old, now.Model)
 		if !isReset(before, now, old) {
 			s.store.DeletePositions(before.Name, old.StoredAs())
 		}

@@ -88,6 +88,17 @@ func PartitionName(value []byte) string {
 	return name
 }
 
+// Partition decodes p. The position of a source without partitions has the instance 0 and no name. The
+// result is empty if p is unreadable.
+func (p StoredPosition) Partition() Partition {
+	position, _, _ := decodePosition(p.Value)
+	decoded := Partition{p.Key.Instance, "", position.Identity, position.Bytes, position.Tracking}
+	if p.Key.Instance != 0 {
+		decoded.Name, decoded.Identity, _ = cutPartitionName(position.Identity)
+	}
+	return decoded
+}
+
 // HasPosition reports whether a StoredPosition.Value has a position, and not only a name or tracking data.
 func HasPosition(value []byte) bool {
 	p, _, _ := decodePosition(value)

@@ -39,9 +39,11 @@ const (
 // MaxTrackingBytes limits Position.Tracking, which can contain a second position.
 const MaxTrackingBytes = maxShortTrackingBytes + MaxPositionBytes
 
-// RestoredSequence is the Sequence of a position that was copied from a restore point. No ingestor counts
-// that far by itself.
-const RestoredSequence = 1 << 48
+// restoredShift leaves room for the writes that follow a RestoredSequence.
+const restoredShift = 32
+
+// RestoredSequence returns the Sequence of a position that is copied from the restore point of a revision.
+func RestoredSequence(point ident.Revision) uint64 { return uint64(point) << restoredShift }
 
 // Position is the point in a source before which every delivery has been acknowledged.
 type Position struct {
@@ -56,6 +58,14 @@ type Position struct {
 	// Tracking has the event time and the origins that belong to the position. It is empty unless the
 	// ingestor feeds a stateful operator.
 	Tracking []byte
+}
+
+// RestoredFrom returns the revision in a RestoredSequence, or 0 if the ingestor itself has written p.
+func (p Position) RestoredFrom() ident.Revision {
+	if p.Sequence%(1<<restoredShift) != 0 {
+		return 0
+	}
+	return ident.Revision(p.Sequence >> restoredShift)
 }
 
 // ingestorID identifies a subtask of an ingestor.

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net/http"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -258,6 +259,40 @@ func TestRestoreViewContinuesFromPositions(t *testing.T) {
 	s.Do("START")
 	s.await("earlier", "ann|10 bob|6")
 	nodes.Eventually(t, "the view is marked", func() bool { return s.isMarked("earlier") })
+}
+
+// Idle and dropped ingestors keep the positions of files that the view had read before its point.
+func TestRestoredViewIsCompleteAfterItsFilesWereRemoved(t *testing.T) {
+	t.Parallel()
+	s := openShop(t, "")
+	files := 0
+	addFile := func() {
+		files++
+		s.Append(fmt.Sprint("in", files), sale(fmt.Sprint("c", files), 1))
+	}
+	await := func(view string) { s.await("(SELECT count(*) FROM "+view+") t", fmt.Sprint(files)) }
+	addFile()
+	s.Script(salesFiles, totalsView)
+	for round := range 3 {
+		await("totals")
+		for _, file := range nodes.Must(filepath.Glob(s.Path("in*"))) {
+			nodes.NoError(t, os.Remove(file))
+		}
+		for range 2 { // the second shows that the removals are stored
+			addFile()
+			await("totals")
+		}
+		point := fmt.Sprint("p", round)
+		s.Do("CREATE RESTORE POINT '" + point + "'")
+		s.Script("DROP VIEW totals",
+			"CREATE VIEW totals AS SELECT customer, max(amount) AS total FROM sales GROUP BY customer")
+		addFile()
+		s.await("(SELECT count(*) FROM totals) t", "3")
+		s.restore("VIEW totals", point)
+		addFile()
+		await("totals")
+		nodes.Equal(t, s.isMarked("totals"), false)
+	}
 }
 
 func TestRestoreViewAfterNewSource(t *testing.T) {
