@@ -72,6 +72,14 @@ func (ps *Points) Take(ctx context.Context, r restorepoint.Request) (*registry.R
 	return nil, notTaken(restorepoint.Cause(err))
 }
 
+// Withdraw implements restorepoint.Service.
+func (ps *Points) Withdraw(ctx context.Context, domain ident.Domain, p *registry.RestorePoint) {
+	ctx, cancel := osclock.WithTimeout(ctx, listingTime)
+	defer cancel()
+	body := &registry.DeleteRestorePoints{Domain: domain, Serials: []uint64{p.Serial}}
+	_ = ps.s.cfg.Control.Propose(ctx, &registry.Command{Body: body})
+}
+
 // askLeader has the leader take a point, and returns its serial once this node lists it.
 func (ps *Points) askLeader(ctx context.Context, r restorepoint.Request) (serial uint64, _ error) {
 	_, ld := ps.s.cfg.Leader()

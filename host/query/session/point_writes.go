@@ -24,11 +24,30 @@ const pointWait = 10 * time.Second
 
 var _ write.RowKeeper = waitingLog{}
 
-// KeepRows implements write.RowKeeper. It takes one point of all tables that need one, and names it in a notice.
-func (l waitingLog) KeepRows(ctx context.Context, d *registry.Domain, tables []write.Overwrite) (taken bool) {
+// KeepRows implements write.RowKeeper.
+func (l waitingLog) KeepRows(
+	ctx context.Context, d *registry.Domain, tables []write.Overwrite,
+) (taken bool, settle func(conflict bool)) {
+	point, notices := l.takePoint(ctx, d, tables)
+	return point != nil, func(conflict bool) {
+		switch {
+		case !conflict:
+			for _, n := range notices {
+				l.notice(n.Code, n.Text)
+			}
+		case point != nil:
+			l.config.Points.Withdraw(ctx, d.Name, point)
+		}
+	}
+}
+
+// takePoint takes one point of all tables that need one. The notices name it, or say why a table has none.
+func (l waitingLog) takePoint(
+	ctx context.Context, d *registry.Domain, tables []write.Overwrite,
+) (_ *registry.RestorePoint, notices []registry.Notice) {
 	newest := l.config.Control.State().Domains[d.Name]
 	if l.config.Points == nil || newest == nil || newest.Points.Retention() == 0 {
-		return false
+		return nil, nil
 	}
 	wait := pointWait
 	if limit := l.settings.timeout; limit != 0 { // the point must not use it up
@@ -46,14 +65,15 @@ func (l waitingLog) KeepRows(ctx context.Context, d *registry.Domain, tables []w
 			continue
 		}
 		if last := o.Cause.Throttled(newest.Points, o.Table, osclock.UTC()); last != nil {
-			l.notice(fault.PointNotTaken, "no restore point was taken of TABLE "+string(o.Table)+
-				", because it is overwritten too often; its last is '"+last.Name+"'")
+			text := "no restore point was taken of TABLE " + string(o.Table) +
+				", because it is overwritten too often; its last is '" + last.Name + "'"
+			notices = append(notices, registry.Notice{Code: fault.PointNotTaken, Text: text})
 			continue
 		}
 		request.Relations, reasons = append(request.Relations, o.Table), append(reasons, describeOverwrite(o))
 	}
 	if len(reasons) == 0 {
-		return false
+		return nil, notices
 	}
 	const maxReasons = 3
 	request.Reason = "before " + strings.Join(reasons[:min(len(reasons), maxReasons)], ", ")
@@ -61,10 +81,7 @@ func (l waitingLog) KeepRows(ctx context.Context, d *registry.Domain, tables []w
 		request.Reason += " and more"
 	}
 	point, err := l.config.Points.Take(ctx, request)
-	for _, n := range restorepoint.Notices(point, err) {
-		l.notice(n.Code, n.Text)
-	}
-	return point != nil
+	return point, append(notices, restorepoint.Notices(point, err)...)
 }
 
 // warnOfExpiry sends a notice if the statement is a RESTORE TABLE whose rows may expire at once.

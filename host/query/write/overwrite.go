@@ -13,8 +13,10 @@ import (
 
 // A RowKeeper is a Log that can keep the rows of tables in a restore point before a commit overwrites them.
 type RowKeeper interface {
-	// KeepRows reports whether it has taken a point. It cannot fail the commit.
-	KeepRows(ctx context.Context, d *registry.Domain, tables []Overwrite) (taken bool)
+	// KeepRows reports whether it has taken a point. It cannot fail the commit. The caller must then call settle,
+	// which announces the point, or deletes it if the commit has lost a conflict. A table gets only so many
+	// points, and those of lost attempts must not leave the last attempt without one.
+	KeepRows(ctx context.Context, d *registry.Domain, tables []Overwrite) (taken bool, settle func(conflict bool))
 }
 
 // An Overwrite is what a commit is about to do to the committed rows of a table.
@@ -27,7 +29,7 @@ type Overwrite struct {
 
 // keepOverwritten passes to a RowKeeper the tables that may need a restore point before the commit. A
 // small commit has none.
-func (tx *Transaction) keepOverwritten(ctx context.Context, log Log) (taken bool) {
+func (tx *Transaction) keepOverwritten(ctx context.Context, log Log) (taken bool, settle func(conflict bool)) {
 	var tables []Overwrite
 	for _, b := range tx.buffers {
 		o := Overwrite{Table: b.table.name(), Rows: b.overwritten}
@@ -46,5 +48,8 @@ func (tx *Transaction) keepOverwritten(ctx context.Context, log Log) (taken bool
 		}
 	}
 	keeper, ok := log.(RowKeeper)
-	return ok && tables != nil && keeper.KeepRows(ctx, tx.domain, tables)
+	if !ok || tables == nil {
+		return false, func(bool) {}
+	}
+	return keeper.KeepRows(ctx, tx.domain, tables)
 }

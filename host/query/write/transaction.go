@@ -243,8 +243,9 @@ func (tx *Transaction) FollowDefinitions(d *registry.Domain, graph *model.Graph)
 // Commit makes the writes and the fence durable, and returns once every later query sees the writes. It
 // empties the transaction in any case. After an error other than fault.WriteUncertain, nothing is committed.
 func (tx *Transaction) Commit(ctx context.Context, log Log, fence Fence) error {
-	tx.keepOverwritten(ctx, log)
-	_, err := tx.commit(ctx, log, writelog.Transaction{}, fence)
+	_, settlePoint := tx.keepOverwritten(ctx, log)
+	conflict, err := tx.commit(ctx, log, writelog.Transaction{}, fence)
+	settlePoint(conflict)
 	tx.Discard()
 	return err
 }
@@ -332,7 +333,7 @@ func Autocommit(ctx context.Context, s *Statement, store query.Store, log Log, c
 		// A statement that keeps losing takes a nonzero ID. If it loses again, the log reserves its
 		// tables under that ID, for long enough to evaluate it once more. One that takes a restore point
 		// for each attempt does not wait for that.
-		kept := tx.keepOverwritten(ctx, log)
+		kept, settlePoint := tx.keepOverwritten(ctx, log)
 		now := osclock.Mono()
 		outlastsReservation := retry != 0 && now.Sub(attemptAt) > writelog.MaxReservation
 		if retry == 0 && (kept || now.Sub(began) >= reserveAfter) {
@@ -343,6 +344,7 @@ func Autocommit(ctx context.Context, s *Statement, store query.Store, log Log, c
 			request.Reserve = 0
 		}
 		conflict, err := tx.commit(ctx, log, request, Fence{})
+		settlePoint(conflict)
 		if err == nil {
 			return result, nil
 		}

@@ -24,6 +24,8 @@ type Service interface {
 	// restore_retention is 0. An error is point.not_taken with the reason, and must not fail the statement
 	// that an automatic point precedes; see Notices.
 	Take(ctx context.Context, r Request) (*registry.RestorePoint, error)
+	// Withdraw deletes the point of a write that has not happened. If that fails, the point expires as usual.
+	Withdraw(ctx context.Context, domain ident.Domain, p *registry.RestorePoint)
 	// Open reads the description of a listed point, also of a dropped domain. It fails with point.unknown
 	// if the point has been deleted, and with point.unavailable if a shard has no holder that is up.
 	Open(ctx context.Context, domain ident.Domain, p *registry.RestorePoint) (*Opened, error)

@@ -165,6 +165,24 @@ func TestPointsBeforeLargeWrites(t *testing.T) {
 	c.Expect("SELECT count(*) FROM nervix.restore_points WHERE reason LIKE 'before %'", "10")
 }
 
+func TestLostConflictsLeaveNoPoints(t *testing.T) {
+	t.Parallel()
+	cluster := nodes.StartCluster(t, 3, nodes.Options{})
+	n := cluster.Others(cluster.Leader())[0]
+	n.Dial().Do("CREATE DATABASE d DIALECT postgres")
+	c, other := pgclient.Connect(t, pgclient.URL(n, "d")), pgclient.Connect(t, pgclient.URL(n, "d"))
+	c.Run("CREATE TABLE t (id BIGINT PRIMARY KEY, n BIGINT)")
+	c.Run("INSERT INTO t SELECT i, 1 FROM generate_series(1, 2000) g(i)")
+	for range 11 { // more than a table gets in an hour
+		c.Run("BEGIN; UPDATE t SET n = 0")
+		other.Run("UPDATE t SET n = n + 1 WHERE id = 1")
+		c.ExpectError("COMMIT", "40001")
+	}
+	point := pointBefore(t, n, "UPDATE t SET n = 0")
+	c.Expect("SELECT sum(n) FROM t AT RESTORE POINT '"+point+"'", "2011")
+	c.Expect("SELECT name FROM nervix.restore_points WHERE reason LIKE 'before %'", point)
+}
+
 func TestSubscribersAndSinksFollowRestoreTable(t *testing.T) {
 	t.Parallel()
 	s := openShop(t, "CREATE TABLE sales (id BIGINT PRIMARY KEY, customer VARCHAR, amount BIGINT);"+totalsView+totalsSaver)
